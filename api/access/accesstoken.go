@@ -9,7 +9,7 @@ import (
 
 type tokenHash = [sha256.Size]byte
 
-// accessToken is a token of the token file or of the replicated state.
+// accessToken is a token from the token file (--token-hashes) or from the replicated state.
 type accessToken struct {
 	caller Caller
 	// created is zero for a token from the token file. extended is zero if the token was never

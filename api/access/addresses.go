@@ -9,20 +9,23 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// Addresses says whether the provider gives people's addresses: it has the last time at which any
-// member served each kind of session. Members of different versions exchange it, so its JSON must
-// stay compatible.
+// Addresses says whether the OIDC provider supplies people's email addresses, which are needed to
+// suspend a person by address. Each field is the last time at which any member served that kind of
+// session. Members of different versions exchange this type, so its JSON must stay compatible.
 type Addresses struct {
+	// Given is for sessions that have an address.
 	Given time.Time `json:"given,omitzero"`
-	// AsSubject is for sessions whose address is their subject. They do not count as Given.
+	// AsSubject is for sessions whose address equals their OIDC subject. They do not count as
+	// Given.
 	AsSubject time.Time `json:"asSubject,omitzero"`
-	Lacking   time.Time `json:"lacking,omitzero"`
+	// Lacking is for sessions that have no address.
+	Lacking time.Time `json:"lacking,omitzero"`
 	// Unknown is for sessions with [User.AddressUnknown]. They count as Lacking too.
 	Unknown time.Time `json:"unknown,omitzero"`
 }
 
-// AddressMemory is how long a session or an audit record says something about addresses. They pass
-// to other people, and providers change.
+// AddressMemory is how long a session or an audit record counts as evidence about email addresses.
+// It is limited because addresses are reassigned to other people, and providers change.
 const AddressMemory = 31 * 24 * time.Hour
 
 // AreGiven reports whether a member has recently served a person with an address.
@@ -30,12 +33,13 @@ func (a Addresses) AreGiven() bool {
 	return a.MayDiffer() || failpoint.Now().Sub(a.AsSubject) < AddressMemory
 }
 
-// MayDiffer reports whether a member has recently seen a sign that a subject does not tell the
-// address.
+// MayDiffer reports whether a member has recently seen a sign that a person's address can differ
+// from the person's subject.
 func (a Addresses) MayDiffer() bool { return failpoint.Now().Sub(a.Given) < AddressMemory }
 
-// IsOnlySubject reports whether the subjects that have used an address are that address itself. A
-// suspension of it then matches the person without UserInfo; see [User.Address].
+// IsOnlySubject reports whether every subject that has used an address equals that address. If so,
+// a suspension of the address matches the person even without the provider's UserInfo endpoint; see
+// [User.Address].
 func IsOnlySubject(address string, subjects []string) bool {
 	address = strings.ToLower(address)
 	isOther := func(subject string) bool {
@@ -80,8 +84,9 @@ func (g *Gate) Addresses() Addresses {
 	return g.addresses.last
 }
 
-// NoteUserInfoAddresses records that UserInfo has addresses. That counts even if they have equalled
-// the subjects so far, because its failure can hide one that does not.
+// NoteUserInfoAddresses records that the provider's UserInfo endpoint supplies addresses. This
+// counts as [Addresses.Given] even if every address so far has equaled its subject, because a
+// failure of the endpoint could hide an address that differs.
 func (g *Gate) NoteUserInfoAddresses() { g.addresses.add(Addresses{Given: failpoint.Now()}) }
 
 // LastWithoutAddress returns when a member last served a person whom no suspension by address can

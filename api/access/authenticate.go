@@ -111,8 +111,8 @@ func (g *Gate) tooManyLogins(remote string, wait time.Duration) error {
 	return g.denyTemporarily(remote, "too-many-logins", wait, "too many unknown tokens from this address, or in total")
 }
 
-// HasBearer reports whether a request has a bearer token. If it has one, its other credentials are
-// ignored.
+// HasBearer reports whether a request has a bearer token. If so, the request's other credentials
+// are ignored.
 func HasBearer(r *http.Request) bool {
 	if d := delegationOf(r); d != nil {
 		return d.Kind == kindBearer
@@ -142,8 +142,8 @@ func certificateOf(r *http.Request) *x509.Certificate {
 // tokenIDOf derives a token's ID from its hash. The state machine derives the ID in the same way.
 func tokenIDOf(hash [sha256.Size]byte) string { return hex.EncodeToString(hash[:8]) }
 
-func challengeProblem(more, detail string) *problem.Problem {
+func challengeProblem(challengeParams, detail string) *problem.Problem {
 	p := problem.New(problem.Unauthenticated, "%s", detail)
-	p.Challenge = `Bearer realm="keysteward"` + more
+	p.Challenge = `Bearer realm="keysteward"` + challengeParams
 	return p
 }

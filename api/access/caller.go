@@ -62,7 +62,7 @@ type Caller struct {
 	RemoteKeysOnly bool
 	// Person is set if the caller has signed in at the OIDC provider.
 	Person *User
-	// CommandLineEnd is when the caller's session ends, if it is that of a command line.
+	// CommandLineEnd is when the caller's session ends. It is set only for CLI sessions.
 	CommandLineEnd time.Time
 
 	state func() *fsm.View // state is used to look up the pools of pods and keys.
@@ -178,9 +178,9 @@ func (c Caller) SeesProject(project string) bool {
 
 // SeesKey reports whether the caller may read information about a key. A caller that is limited to
 // pools never sees the keys of other pools. If it has access to a whole pool, it sees all keys of
-// that pool. Otherwise a limited caller sees a key if one of its pods holds the key, has reserved
-// it, or held it before the key's quarantine. It also sees retired keys, because a key's last
-// holder must be able to find out that the key was retired.
+// that pool. Otherwise a limited caller sees a key if a pod that the caller sees holds the key, has
+// reserved it, or held it before the key's quarantine. It also sees retired keys, because a key's
+// last holder must be able to find out that the key was retired.
 func (c Caller) SeesKey(k *fsmpb.Key) bool {
 	if len(c.Pools) > 0 {
 		if pool := c.state().PoolOf(k); c.HasPool(pool) || !c.InPool(pool) {

@@ -32,8 +32,9 @@ func (c CallerCertificate) lifetime() time.Duration { return c.Expires.Sub(c.Iss
 // Notice returns when the warnings about the expiry begin.
 func (c CallerCertificate) Notice() time.Time { return c.Expires.Add(-c.lifetime() / noticeDivisor) }
 
-// needsExpiryWarning reports whether the expiry is announced. A short-lived certificate is usually
-// renewed by a program, so it counts only if it is still used shortly before its end.
+// needsExpiryWarning reports whether it is time to warn about the expiry. A short-lived certificate
+// is usually renewed by a program, so it gets a warning only if it is still in use shortly before
+// it expires.
 func (c CallerCertificate) needsExpiryWarning(now time.Time) bool {
 	if c.lifetime() <= temporaryLifetime {
 		return !c.Last.Before(c.Notice()) && now.Before(c.Expires)
@@ -41,8 +42,8 @@ func (c CallerCertificate) needsExpiryWarning(now time.Time) bool {
 	return !now.Before(c.Notice())
 }
 
-// callerCertificates has the certificate that each caller has used last. A certificate cannot be
-// extended or revoked, so the use of its successor is what ends a warning.
+// callerCertificates stores the certificate that each caller has used last. A certificate cannot be
+// extended or revoked, so an expiry warning ends when the caller uses a new certificate.
 type callerCertificates struct {
 	mu   sync.Mutex
 	last map[certificateOwner]CallerCertificate
@@ -54,7 +55,7 @@ type certificateOwner struct {
 }
 
 func (t *callerCertificates) recordUse(c *x509.Certificate, caller Caller, now time.Time) {
-	if c.NotBefore.IsZero() { // The sessions of older versions lack it.
+	if c.NotBefore.IsZero() { // Sessions created by older versions lack NotBefore.
 		return
 	}
 	use := CertificateUse{Name: caller.Name, Serial: caller.Credential, Expires: c.NotAfter, Last: now}

@@ -73,7 +73,7 @@ func parseCertificateRoles(data []byte) (none parsedFile[[]certificateEntry], _ 
 		entry := func() string {
 			return fmt.Sprintf("certificate %d%s", i+1, textfile.ItemLine(data, "certificates", i))
 		}
-		limits := CheckLimits(e.Namespaces, e.Projects, e.Pools)
+		limitsErr := CheckLimits(e.Namespaces, e.Projects, e.Pools)
 		switch {
 		case e.CommonName+e.Organization+e.DNSName+e.Email+e.URI == "" && empty[i] == "":
 			return none, fmt.Errorf(
@@ -84,8 +84,8 @@ func parseCertificateRoles(data []byte) (none parsedFile[[]certificateEntry], _ 
 		case !slices.Contains(assignableRoles, e.Role):
 			return none, fmt.Errorf("%s: role %s must be admin, operator or viewer",
 				entry(), textfile.Quote(string(e.Role)))
-		case limits != nil:
-			return none, fmt.Errorf("%s: %w", entry(), limits)
+		case limitsErr != nil:
+			return none, fmt.Errorf("%s: %w", entry(), limitsErr)
 		}
 	}
 	return parsedFile[[]certificateEntry]{
@@ -139,9 +139,9 @@ func (e certificateEntry) matches(c *x509.Certificate) bool {
 // them must name a role.
 func callerByOrganization(c *x509.Certificate, caller Caller) (Caller, error) {
 	for _, organization := range c.Subject.Organization {
-		role, names := strings.CutPrefix(organization, certificateRolePrefix)
+		role, isRole := strings.CutPrefix(organization, certificateRolePrefix)
 		switch {
-		case !names:
+		case !isRole:
 		case caller.Role != "":
 			return Caller{}, fmt.Errorf("the client certificate of %s has several roles", quotedSubject(c))
 		case !slices.Contains(assignableRoles, Role(role)):

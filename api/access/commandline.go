@@ -12,10 +12,11 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// The command line gets a copy of a person's browser session, in two steps. The browser passes it a
-// code on loopback (RFC 8252), and it exchanges that code and its verifier (RFC 7636) for a bearer
-// token. Both are encrypted like cookies, so any node can serve any step. Each has its own purpose
-// of encryption, so none of the three can stand in for another.
+// The CLI gets a copy of a person's browser session in two steps. First the browser passes a code
+// to the CLI over loopback (RFC 8252). Then the CLI exchanges the code and its PKCE verifier
+// (RFC 7636) for a bearer token. The code and the token are encrypted like cookies, so any node can
+// serve either step. A different purpose string goes into the keys for cookies, codes and tokens,
+// so none of the three can stand in for another.
 const (
 	codePurpose        = "code for the command line"
 	commandLinePurpose = "session of the command line"
@@ -25,15 +26,15 @@ const (
 )
 
 type signInCode struct {
-	// Session keeps the end of the browser's session. A later end would let access outlast a
-	// disabled account by two sessions.
+	// Session keeps the expiry of the browser's session. If it got a new expiry, a person whose
+	// account was disabled could keep access for two session lifetimes instead of one.
 	Session   session   `json:"session"`
 	Challenge string    `json:"challenge"`
 	Expires   time.Time `json:"expires"`
 }
 
-// NewCode returns a code for the command line that knows the verifier of codeChallenge. The request
-// must have passed [Gate.Admit], with the browser session of a person.
+// NewCode returns a code that only the CLI with the verifier of codeChallenge can redeem. The
+// request must have passed [Gate.Admit], with the browser session of a person.
 func (g *Gate) NewCode(r *http.Request, codeChallenge string) (string, error) {
 	s, valid := g.sessionOfCookie(r)
 	if !valid || s.User == nil || HasBearer(r) {
@@ -51,8 +52,8 @@ func (g *Gate) NewCode(r *http.Request, codeChallenge string) (string, error) {
 	})
 }
 
-// RedeemCode returns the bearer token for a code, and whose it is. Repeating it within the code's
-// life gives the same session, so a lost answer does no harm.
+// RedeemCode exchanges a code for a bearer token, and also returns the token's caller. Redeeming
+// the code again before it expires gives the same session, so a lost response does no harm.
 func (g *Gate) RedeemCode(r *http.Request, code, verifier string) (_ Caller, token string, err error) {
 	if err := g.cookies.requireSharedKey(); err != nil {
 		return Caller{}, "", err
@@ -79,7 +80,7 @@ func (g *Gate) RedeemCode(r *http.Request, code, verifier string) (_ Caller, tok
 	return caller, commandLinePrefix + token, err
 }
 
-// isCommandLine reports whether a bearer token has the form of a session.
+// isCommandLine reports whether a bearer token has the form of a CLI session.
 func (g *Gate) isCommandLine(token string) bool {
 	return g.OffersOIDC() && strings.HasPrefix(token, commandLinePrefix)
 }
@@ -96,8 +97,8 @@ func (g *Gate) authenticateCommandLine(ctx context.Context, token, remote string
 	return g.callerOfCommandLine(ctx, s, remote)
 }
 
-// callerOfCommandLine gives every person the role user. The session lies in a file, which must not
-// be worth an admin's rights.
+// callerOfCommandLine gives every person the role user. The CLI stores the session in a file, and
+// whoever reads that file must not gain an admin's rights.
 func (g *Gate) callerOfCommandLine(ctx context.Context, s session, remote string) (Caller, error) {
 	if !failpoint.Now().Before(s.Expires) {
 		return Caller{}, g.Deny(remote, "ended-session",

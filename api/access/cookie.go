@@ -55,8 +55,8 @@ func (c *Cookies) keys() [][]byte {
 	return [][]byte{c.localKey}
 }
 
-// requireSharedKey makes a client try another node, where this one would wrongly say that a session
-// is unknown.
+// requireSharedKey fails while the shared key is unavailable. Its error makes the client try
+// another node. Without this check, the node would wrongly report a valid session as unknown.
 func (c *Cookies) requireSharedKey() error {
 	if c.sharedKey == nil {
 		return nil
@@ -122,7 +122,7 @@ func (c *Cookies) New(r *http.Request, name string, value any, life time.Duratio
 			"the caller's names need a cookie of %d bytes, browsers keep %d: sign in with a token",
 			len(text), maxCookie)
 	}
-	cookie := ExpiredCookie(r, name) //nolint:gosec // it has the attributes
+	cookie := ExpiredCookie(r, name) //nolint:gosec // ExpiredCookie sets the attributes
 	cookie.MaxAge = max(1, int(life.Seconds()))
 	cookie.Value = text
 	return cookie, nil

@@ -11,11 +11,12 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 )
 
-// Audience says which leaders can decrypt a delegation. Its value enters the derivation of the key.
+// Audience says which leaders can decrypt a delegation, the description of a caller's credential
+// that a follower sends with a forwarded request. The value is an input to the key derivation.
 type Audience string
 
 const (
-	// AnyLeader includes the versions up to feature level 6, which take every delegation for a
+	// AnyLeader includes the versions up to feature level 6, which treat every delegation as a
 	// browser session.
 	AnyLeader Audience = "forwarded request"
 	// CurrentLeader excludes those versions. They reject the request before they act on it.
@@ -26,7 +27,7 @@ const (
 // can differ.
 const delegationLifetime = 5 * time.Minute
 
-// credentialKind says what the caller of a forwarded request showed to the follower.
+// credentialKind says which credential the caller of a forwarded request presented to the follower.
 type credentialKind string
 
 const (
@@ -40,14 +41,14 @@ const (
 )
 
 // delegation accompanies a request that a follower forwards to the leader. It is encrypted like a
-// cookie. It has the caller's credential but no role, so the leader must authenticate the caller by
-// its own state and files.
+// cookie. It has the caller's credential but no role, so the leader must authenticate the caller
+// against the leader's own state and files.
 type delegation struct {
 	Kind credentialKind `json:"kind,omitempty"`
-	// Session refers to the credential, of whatever kind. Its expiry is that of the delegation.
+	// Session refers to the credential, of whatever kind. Its expiry is the delegation's expiry.
 	Session session `json:"session"`
-	// WholeToken is the token of a pod or of a command line's session. Of an access token, only the
-	// hash is sent.
+	// WholeToken is the token of a pod or of a CLI session. For an access token, only the hash is
+	// sent.
 	WholeToken string `json:"podToken,omitempty"`
 	Remote     string `json:"remote"`
 	// Request ties the delegation to one method and URL. Older versions omit it.
@@ -102,7 +103,7 @@ func (g *Gate) describeCredential(r *http.Request) delegation {
 
 // Delegated returns a copy of a forwarded request whose only credential is the delegation in text.
 // r must have the original method and URL. Delegated checks that the text is authentic, belongs to
-// this request and has not expired: the request must still pass [Gate.Admit].
+// this request and has not expired. The request must still pass [Gate.Admit].
 func (g *Gate) Delegated(r *http.Request, text string) (_ *http.Request, valid bool) {
 	d := new(delegation)
 	authentic := g.cookies.decrypt(string(CurrentLeader), text, d) || g.cookies.decrypt(string(AnyLeader), text, d)

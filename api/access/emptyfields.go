@@ -11,10 +11,11 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// An empty value never grants. A field of an entry can be present but empty because a template's
-// variable was not set, or because its last name was deleted. If it counted as absent, the entry
-// would match more callers or give them more. So such an entry is ignored. The rest of the file
-// still applies, because earlier versions have accepted it and a server must survive its upgrade.
+// An empty value never grants access. In the files of tokens, certificates and OIDC roles, a field
+// of an entry can be present but empty: a template variable was not set, or the last item of a list
+// was deleted. If the field counted as absent, the entry would match more callers or give them more
+// access. So such an entry is ignored. The rest of the file still applies, because earlier versions
+// accepted such files, and a server must still start after an upgrade.
 
 // IgnoredEntry is an entry of a server's file that is ignored, because one of its fields is empty.
 type IgnoredEntry struct {
@@ -25,7 +26,8 @@ type IgnoredEntry struct {
 	Field string
 }
 
-// IgnoredEntries returns such entries of this node's files of tokens, certificates and OIDC roles.
+// IgnoredEntries returns the ignored entries of this node's files of tokens, certificates and OIDC
+// roles.
 func (g *Gate) IgnoredEntries() (all []IgnoredEntry) {
 	if f := g.cfg.Tokens; f != nil {
 		all = append(all, f.file.ignored()...)
@@ -42,8 +44,9 @@ func (g *Gate) IgnoredEntries() (all []IgnoredEntry) {
 // emptyFields maps the position of each entry that must be ignored to its empty field.
 type emptyFields map[int]string
 
-// findEmptyFields reads the entries of the member list in a file that has been decoded without an
-// error. The fields in narrowing restrict an entry, in addition to the limits that all files have.
+// findEmptyFields finds the entries with an empty field in a file that has been decoded without an
+// error. list is the JSON key of the array of entries. narrowing names the fields that restrict an
+// entry in this kind of file; the limits that all files share are always checked.
 func findEmptyFields(data []byte, list string, narrowing ...string) emptyFields {
 	var file map[string][]map[string]any
 	_ = json.Unmarshal(data, &file) // decodeFile has reported all faults.
@@ -82,8 +85,8 @@ func emptyField(entry map[string]any, narrowing []string) string {
 	return ""
 }
 
-// describe names the entries in the order of the file. The noun is that of one entry of the member
-// list.
+// describe names the ignored entries in file order. list is the JSON key of the array of entries,
+// and noun is the word for one entry, such as "user".
 func (e emptyFields) describe(data []byte, list, noun string) (ignored []IgnoredEntry) {
 	const limit = 100 // Finding a line reads the file again.
 	for _, i := range slices.Sorted(maps.Keys(e))[:min(len(e), limit)] {

@@ -41,8 +41,8 @@ func (g *Gate) findToken(
 	}
 	var stored *fsmpb.Token
 	if rule.signing {
-		// The signer needs more than the token to be current, so it updates the whole state. See
-		// [Holders.StateIsCurrent].
+		// The signer needs the whole state to be current, not only the token, so it brings the
+		// state up to date itself. See [Holders.StateIsCurrent].
 		stored = g.state().TokenBySHA256(hash)
 	} else {
 		stored, err = g.currentToken(ctx, hash, remote)
@@ -53,9 +53,9 @@ func (g *Gate) findToken(
 	return storedToken(stored), true, nil
 }
 
-// currentToken returns a token of the replicated state, or nil. This node decides alone only that a
-// token is valid, and only while its state is current. All else is for the leader, because a token
-// can have been created or extended a moment ago.
+// currentToken returns a token of the replicated state, or nil. This node relies on its own state
+// only if that state is current and says that the token is valid. In every other case it asks the
+// leader, because the token may have been created or extended a moment ago.
 func (g *Gate) currentToken(ctx context.Context, hash tokenHash, remote string) (*fsmpb.Token, error) {
 	freshness := g.cfg.Freshness
 	current := freshness.Current()
@@ -67,11 +67,12 @@ func (g *Gate) currentToken(ctx context.Context, hash tokenHash, remote string) 
 	} else if current && storedToken(own).isValid(failpoint.Now()) {
 		return own, nil
 	}
-	if leaders, err := freshness.LeadersToken(ctx, hash); err == nil {
-		return leaders, nil
+	if leadersToken, err := freshness.LeadersToken(ctx, hash); err == nil {
+		return leadersToken, nil
 	}
-	// Operators need the status most when there is no leader. Without one, a node changes nothing
-	// and discloses no secret.
+	// No leader answers, so fall back on this node's state: operators need the status most during
+	// an outage. That is safe, because a node without a leader changes nothing and discloses no
+	// secret.
 	if freshness.WasCurrent() {
 		if latest := g.state().TokenBySHA256(hash); latest != nil {
 			return latest, nil

@@ -231,8 +231,8 @@ const suspendedPerson = "suspended-person"
 // ErrSuspended matches the error for a person whom an admin has suspended.
 var ErrSuspended = errors.New("suspended person")
 
-// DependsOnState reports whether a newer state could lift a denial, because the token was just
-// created, extended or confirmed.
+// DependsOnState reports whether a newer state could lift a denial, because the token may just have
+// been created, extended or confirmed.
 func DependsOnState(err error) bool {
 	denied, isDenied := errors.AsType[*deniedRequest](err)
 	return isDenied && slices.Contains([]string{unknownToken, expiredToken, suspendedToken}, denied.reason)

@@ -29,8 +29,8 @@ const (
 // because those are looked up before any rate limit applies.
 type loginLimiter struct {
 	// localRejections counts the tokens that were rejected without a request to Kubernetes, and
-	// reviews counts those that Kubernetes rejected. The two are counted separately, so that the
-	// cheap local rejections do not delay the token reviews of pods.
+	// failedReviews counts those that Kubernetes rejected. The two are counted separately, so that
+	// the cheap local rejections do not delay the token reviews of pods.
 	localRejections, failedReviews failureLimiter
 
 	// verified remembers valid pod tokens by their hash. Each token is exempt from the rate limits

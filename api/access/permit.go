@@ -11,13 +11,13 @@ import (
 type Rule struct {
 	Roles []Role
 	// People also admits everyone who has signed in at the OIDC provider, whatever their role. The
-	// route must then limit them to what is their own.
+	// route must then limit them to their own objects.
 	People bool
 	// Open reports whether a request needs no authentication. If it is nil, all requests need it.
 	Open func(*http.Request) bool
-	// RecallPods lets a pod authenticate while Kubernetes is unreachable, by an earlier review or
-	// its token's signature. It is meant for routes that only let a pod keep what it already has,
-	// such as the renewal of a lease.
+	// RecallPods lets a pod authenticate while Kubernetes is unreachable, based on an earlier
+	// TokenReview or on its token's signature. It is meant for routes that only let a pod keep what
+	// it already has, such as the renewal of a lease.
 	RecallPods bool
 	// signing is set in the rule for the remote signer, and has two effects. A pod token that was
 	// verified earlier is accepted at once and reviewed again in the background, because a

@@ -13,7 +13,7 @@ import (
 // User is a person whom the OIDC provider has authenticated.
 type User struct {
 	Subject string `json:"sub"`
-	// Email is empty unless the provider has verified it.
+	// Email is empty unless the provider has verified the address.
 	Email  string   `json:"email,omitempty"`
 	Groups []string `json:"groups,omitempty"`
 	// UnverifiedEmail is the address that the provider has not verified. It grants nothing, but a
@@ -22,27 +22,30 @@ type User struct {
 	// Teams and OmittedGroups are set in a session; see teams.go.
 	Teams         []byte `json:"teams,omitempty"`
 	OmittedGroups int    `json:"omitted,omitempty"`
-	// SignedIn tells her sessions apart, also in forwarded requests. It is in nanoseconds since
-	// 1970, and 0 up to version 0.6.0.
+	// SignedIn is the time of the sign-in, in nanoseconds since 1970. It distinguishes the person's
+	// sessions, even in forwarded requests. Versions up to 0.6.0 leave it 0.
 	SignedIn int64 `json:"at,omitempty"`
-	// ResumeStamp is the value of [fsm.View.ResumeStamp] when she signed in.
+	// ResumeStamp is the value of [fsm.View.ResumeStamp] at the sign-in. If that value has grown
+	// since, a suspension has ended this session.
 	ResumeStamp int64 `json:"resumed,omitempty"`
-	// Incomplete means that the provider has left out a claim by which clouds name people, or has
-	// failed to give it.
+	// Incomplete means that the provider omitted, or failed to deliver, a claim that logical clouds
+	// use to identify people.
 	Incomplete bool `json:"incomplete,omitempty"`
-	// AddressUnknown means that she has no address because UserInfo has failed. A suspended address
-	// can bar such people.
+	// AddressUnknown means that the email address is missing because the provider's UserInfo
+	// endpoint failed. While any address is suspended, such a person can be refused.
 	AddressUnknown bool `json:"addressUnknown,omitempty"`
-	// WantedCloud is PROJECT/NAME of the logical cloud whose groups a new session must hold. It can
-	// be empty.
+	// WantedCloud is PROJECT/NAME of the logical cloud whose groups get priority if not all groups
+	// fit into a new session. It can be empty.
 	WantedCloud string `json:"-"`
 }
 
-// notInUserName matches what is invisible, and the Kelvin sign, whose lower case is the letter k.
+// notInUserName matches invisible characters, and the Kelvin sign, whose lower case is the letter
+// k.
 var notInUserName = regexp.MustCompile(`[^\pL\pM\pN\pP\pS ]|\x{212A}`)
 
-// name returns the user's email address or subject for logs and audit records. Admins copy it from
-// there to suspend her. So it is either exact, or has characters that no address can have.
+// name returns the user's email address or subject for logs and audit records. Admins copy the name
+// from there to suspend the person, so it must never look like another person's address. It is
+// either exact, or contains characters that no address can have.
 func (u User) name() string {
 	const limit = 255
 	escape := func(found string) string { return fmt.Sprintf("<%U>", []rune(found)[0]) }
@@ -53,12 +56,12 @@ func (u User) name() string {
 	return name
 }
 
-// LacksAddress reports whether the provider gave no claim "email". A subject with an @ need not be
-// her address.
+// LacksAddress reports whether the provider gave no claim "email". A subject with an @ is not
+// necessarily the person's address.
 func (u User) LacksAddress() bool { return u.Email == "" && u.UnverifiedEmail == "" }
 
 // Address returns the address that a suspension matches, or "" if there is none. Some providers
-// have it only as the subject.
+// supply the address only as the subject.
 func (u User) Address() string {
 	if u.LacksAddress() && strings.Contains(u.Subject, "@") {
 		return u.Subject
@@ -75,7 +78,7 @@ func (u User) hasEmail(email string) bool {
 	return email != "" && len(email) == len(u.Email) && other == own
 }
 
-// Has reports whether an identity names the person, or one of her groups.
+// Has reports whether an identity names the person, or one of the person's groups.
 func (u User) Has(id *fsmpb.Identity) bool {
 	sameSubject := id.GetSubject() != "" && id.GetSubject() == u.Subject
 	return sameSubject || u.hasEmail(id.GetEmail()) || u.isIn(id.GetGroup())

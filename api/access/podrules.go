@@ -24,7 +24,7 @@ type PodRules []podRule
 
 type podRule struct {
 	namespace, account string // Either name can be anyName.
-	keys               int
+	maxKeys            int
 	remoteOnly         bool // The pods get no keystores.
 	// If set, the pods may use only these pools. Otherwise any pool that allows their namespace.
 	pools []string
@@ -57,7 +57,7 @@ func parsePodRule(entry string, maxKeys int) (podRule, error) {
 	parts := strings.Split(entry, ":")
 	names, number, limited := strings.Cut(parts[0], "=")
 	namespace, account, hasSlash := strings.Cut(names, "/")
-	r := podRule{namespace: namespace, account: account, keys: maxKeys}
+	r := podRule{namespace: namespace, account: account, maxKeys: maxKeys}
 	badNamespace := namespace != anyName && !naming.IsLabel(namespace)
 	badAccount := account != anyName && !naming.IsSubdomain(account)
 	if !hasSlash || badNamespace || badAccount {
@@ -68,7 +68,7 @@ func parsePodRule(entry string, maxKeys int) (podRule, error) {
 		if err != nil || n < 1 || n > maxKeys {
 			return r, fmt.Errorf("expected 1 to %d keys", maxKeys)
 		}
-		r.keys = n
+		r.maxKeys = n
 	}
 	for _, option := range parts[1:] {
 		switch pool, isPool := strings.CutPrefix(option, "pool="); {
@@ -111,7 +111,7 @@ func (r PodRules) podCaller(p podtoken.Pod) (Caller, *problem.Problem) {
 		Role:           RolePod,
 		Method:         byPodToken,
 		Pod:            &p,
-		MaxKeys:        rule.keys,
+		MaxKeys:        rule.maxKeys,
 		RemoteKeysOnly: rule.remoteOnly,
 		Pools:          rule.pools,
 		Credential:     p.UID + " of system:serviceaccount:" + p.Namespace + ":" + p.ServiceAccount,

@@ -20,7 +20,7 @@ func TestParsePodRules(t *testing.T) {
 	} {
 		namespace, account, _ := strings.Cut(pod, "/")
 		rule, allowed := rules.ruleFor(podtoken.Pod{Namespace: namespace, ServiceAccount: account})
-		require.Equal(t, want, rule.keys, pod)
+		require.Equal(t, want, rule.maxKeys, pod)
 		require.Equal(t, strings.HasPrefix(pod, "team-d/"), rule.remoteOnly, pod)
 		require.Equal(t, want > 0, allowed, pod)
 	}

@@ -76,7 +76,7 @@ const signerReviewTimeout = 300 * time.Millisecond
 // authenticateWithoutReview authenticates a pod while Kubernetes is unavailable, so that the pod
 // can keep signing. It handles tokens that this node has not cached, as after a failover or a token
 // rotation. It starts a TokenReview, and verifies the token's signature locally if Kubernetes does
-// not answer in time. If presume returns false, the caller must use the result of a normal review.
+// not answer in time. If it returns false, the caller must use the result of a normal review.
 func (g *Gate) authenticateWithoutReview(ctx context.Context, token, remote string) (podtoken.Pod, bool) {
 	if g.logins.reviewWait(remote, token) > 0 {
 		return podtoken.Pod{}, false

@@ -14,13 +14,14 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// renewalSlack is how long after the start of a certificate's validity its predecessor may still be
-// used. CAs date a certificate back by up to an hour, and its holder needs time to notice it.
+// renewalSlack is how long after a new certificate's NotBefore the old certificate may be used and
+// still count as replaced. CAs backdate certificates by up to an hour, and the client needs time to
+// pick up the new one.
 const renewalSlack = 2 * time.Hour
 
-// RenewedCertificate is a file with the current certificate of a caller, which a program renews. It
-// grants no access. It lets a node tell whether the renewal works, however rarely that caller
-// connects.
+// RenewedCertificate is a file with a caller's current client certificate, which a program such as
+// cert-manager renews. The file grants no access. It lets a node check that the renewal works, even
+// if that caller rarely connects.
 type RenewedCertificate struct {
 	file *reload.Value[*x509.Certificate]
 }
@@ -49,8 +50,8 @@ func OpenRenewedCertificate(path string, log *slog.Logger) (*RenewedCertificate,
 	return &RenewedCertificate{file: file}, nil
 }
 
-// withRenewed adds the renewed certificate to those in use. It removes the predecessor, unless that
-// was used after the renewal.
+// withRenewed adds the renewed certificate to those in use. It removes the caller's previous
+// certificate, unless the caller still used it after the renewal.
 func (g *Gate) withRenewed(inUse []CallerCertificate, now time.Time) []CallerCertificate {
 	if g.cfg.Renewed == nil {
 		return inUse
@@ -60,7 +61,7 @@ func (g *Gate) withRenewed(inUse []CallerCertificate, now time.Time) []CallerCer
 		return inUse
 	}
 	holder, err := g.cfg.Certificates.Lookup(current, current.NotBefore)
-	if err != nil { // It gives no access, so its end takes none away.
+	if err != nil { // The certificate grants no access, so its expiry does not matter.
 		return inUse
 	}
 	inUse = slices.DeleteFunc(inUse, func(c CallerCertificate) bool {

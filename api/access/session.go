@@ -157,8 +157,8 @@ func (g *Gate) callerOfSession(
 	return t.caller, t.expires, g.checkToken(t, remote, rule)
 }
 
-// callerOfPerson answers a suspended person with 403, because 401 would make her programs sign in
-// again.
+// callerOfPerson returns the caller for an OIDC user. A suspended person gets 403, because 401
+// would make the person's programs sign in again.
 func (g *Gate) callerOfPerson(u User, remote string) (Caller, error) {
 	state := g.state()
 	if state.SuspensionNames(u.Address(), u.Subject) {

@@ -13,16 +13,18 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// A session must fit into a cookie, and a person can be in hundreds of groups. It therefore holds
-// the names of the groups in the roles file, and then, in the room that is left, digests of those
-// that logical clouds name. Whatever a project puts into its clouds, every person keeps her role
-// and can still sign in.
+// A session must fit into a cookie, and a person can be in hundreds of groups. So a session stores
+// only some of the person's groups. First come the groups that the OIDC roles file mentions, by
+// name. The remaining space holds short digests of the person's teams: the groups that logical
+// clouds mention. Because of this order, people keep their roles and can still sign in, however
+// many groups a project puts into its clouds.
 
 const (
-	// teamBytes is the length of a digest. To pass for another group, a name would have to match
-	// its 96 bits.
+	// teamBytes is the length of a digest. To impersonate another group, a name would have to match
+	// all 96 bits of that group's digest.
 	teamBytes = 12
-	// sessionOverhead is the room for the salt, the tag, the expiry and the names of fields.
+	// sessionOverhead is the bytes reserved for the salt, the GCM tag, the expiry and the JSON
+	// field names.
 	sessionOverhead = 200
 )
 

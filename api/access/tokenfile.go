@@ -102,7 +102,7 @@ func parseTokens(data []byte) (none parsedFile[map[tokenHash]accessToken], _ err
 	for i, e := range file.Tokens {
 		entry := func() string { return fmt.Sprintf("token %d%s", i+1, textfile.ItemLine(data, "tokens", i)) }
 		hash, err := hex.DecodeString(e.SHA256)
-		limits := CheckLimits(e.Namespaces, e.Projects, e.Pools)
+		limitsErr := CheckLimits(e.Namespaces, e.Projects, e.Pools)
 		switch {
 		case err != nil || len(hash) != sha256.Size:
 			return none, fmt.Errorf("%s: sha256 must have 64 hex digits", entry())
@@ -111,8 +111,8 @@ func parseTokens(data []byte) (none parsedFile[map[tokenHash]accessToken], _ err
 		case !slices.Contains(assignableRoles, e.Role):
 			return none, fmt.Errorf("%s: role %s must be admin, operator or viewer",
 				entry(), textfile.Quote(string(e.Role)))
-		case limits != nil:
-			return none, fmt.Errorf("%s: %w", entry(), limits)
+		case limitsErr != nil:
+			return none, fmt.Errorf("%s: %w", entry(), limitsErr)
 		}
 		key := tokenHash(hash)
 		if _, taken := byHash[key]; taken {

@@ -12,8 +12,8 @@ import (
 
 const byOIDC = "oidc"
 
-// SubjectOf returns the subject of an audit record's caller, or "" unless that is a person who has
-// signed in.
+// SubjectOf returns the OIDC subject of an audit record's caller. It returns "" if the caller did
+// not sign in with OIDC.
 func SubjectOf(c *fsmpb.Caller) string {
 	if c.GetMethod() != byOIDC {
 		return ""
@@ -28,9 +28,9 @@ func SubjectOf(c *fsmpb.Caller) string {
 //
 // An entry sets at least one of subject, email and group. It matches a user who has every value
 // that the entry sets. The first matching entry applies. If it sets "combine", later matching
-// entries add their names to its limit, provided that they have the same role and the same single
-// kind of limit. The file is reloaded in the same way as the file of [Tokens]. A nil UserRoles
-// matches no user.
+// entries add their namespaces, projects or pools to its limit, provided that they have the same
+// role and the same single kind of limit. The file is reloaded in the same way as the file of
+// [Tokens]. A nil UserRoles matches no user.
 type UserRoles struct {
 	file *watchedFile[[]userEntry]
 }
@@ -53,9 +53,9 @@ func (e userEntry) matches(u User) bool {
 	return subjectFits && emailFits && groupFits
 }
 
-// onlyLimit returns the name of the entry's limit, or "" unless it has exactly one. Entries with
-// two kinds of limit cannot be combined, because the union of each kind would allow pairs that
-// neither entry does.
+// onlyLimit returns the kind of the entry's limit. It returns "" unless the entry has exactly one
+// kind. Entries with two kinds of limit cannot be combined, because the union of each kind would
+// allow pairs that neither entry does.
 func (e userEntry) onlyLimit() string {
 	switch all := len(e.Namespaces) + len(e.Projects) + len(e.Pools); all {
 	case 0:
@@ -70,7 +70,8 @@ func (e userEntry) onlyLimit() string {
 	return ""
 }
 
-// combinedWith returns the entry with the names that the person's later entries add.
+// combinedWith returns e, extended by the namespaces, projects or pools of the later entries that
+// match the person.
 func (e userEntry) combinedWith(later []userEntry, u User) userEntry {
 	union := func(a, b []string) []string { return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b)))) }
 	for _, other := range later {
@@ -102,7 +103,7 @@ func parseUserRoles(data []byte) (none parsedFile[[]userEntry], _ error) {
 	empty := findEmptyFields(data, "users", "subject", "email", "group")
 	for i, e := range file.Users {
 		entry := func() string { return fmt.Sprintf("user %d%s", i+1, textfile.ItemLine(data, "users", i)) }
-		switch limits := CheckLimits(e.Namespaces, e.Projects, e.Pools); {
+		switch limitsErr := CheckLimits(e.Namespaces, e.Projects, e.Pools); {
 		case e.Subject+e.Email+e.Group == "" && empty[i] == "":
 			return none, fmt.Errorf("%s: matches everybody: set subject, email or group", entry())
 		case slices.ContainsFunc([]string{e.Subject, e.Email, e.Group}, hasOuterSpace):
@@ -116,8 +117,8 @@ func parseUserRoles(data []byte) (none parsedFile[[]userEntry], _ error) {
 				entry())
 		case e.Combine && e.onlyLimit() == "":
 			return none, fmt.Errorf("%s: combine needs exactly one of namespaces, projects and pools", entry())
-		case limits != nil:
-			return none, fmt.Errorf("%s: %w", entry(), limits)
+		case limitsErr != nil:
+			return none, fmt.Errorf("%s: %w", entry(), limitsErr)
 		}
 	}
 	return parsedFile[[]userEntry]{withoutIgnoredEntries(file.Users, empty), empty.describe(data, "users", "user")}, nil

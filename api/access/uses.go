@@ -23,7 +23,7 @@ type Uses struct {
 	Tokens       []TokenUse          `json:"tokens,omitempty"`
 	Certificates []CertificateUse    `json:"certificates,omitempty"`
 	Callers      []CallerCertificate `json:"callers,omitempty"`
-	// Addresses is about the sessions of people.
+	// Addresses says whether people's recent sessions had email addresses.
 	Addresses Addresses `json:"addresses,omitzero"`
 }
 
@@ -49,7 +49,7 @@ type CertificateUse struct {
 
 // useTable records in memory when each credential was last used. It is not in the Raft log, because
 // every read would then cause a write. Instead the members pass the token records on to each other,
-// so those are lost only if all members stop at once.
+// so the records are lost only if all members stop at once.
 type useTable struct {
 	mu           sync.Mutex
 	tokens       map[string]TokenUse
@@ -140,9 +140,9 @@ func (g *Gate) Uses(view *fsm.View, now time.Time) Uses {
 	return uses
 }
 
-// prune prunes the usage records. It deletes those of the tokens in the map obsolete, unless a
-// token was used again after the map was built. It also deletes those of certificates that
-// validators have stopped sending. It returns the remaining certificate records.
+// prune deletes the usage records of the tokens in the map obsolete, unless a token was used again
+// after the map was built. It also deletes the records of certificates that validators have stopped
+// sending. It returns the remaining certificate records.
 func (u *useTable) prune(obsolete map[string]TokenUse, now time.Time) []CertificateUse {
 	u.mu.Lock()
 	defer u.mu.Unlock()

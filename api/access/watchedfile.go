@@ -21,7 +21,7 @@ type watchedFile[T any] struct {
 	load func() parsedFile[T]
 }
 
-// parsedFile is the content of such a file.
+// parsedFile is the content of a [watchedFile].
 type parsedFile[T any] struct {
 	entries T
 	ignored []IgnoredEntry

@@ -23,8 +23,8 @@ func absentFields(t reflect.Type, body *jsonbody.Object) map[string]bool {
 // expectationPattern finds the part of a problem's detail that describes a valid value.
 var expectationPattern = regexp.MustCompile(`[:"] ((?:expected|must be) .*)`)
 
-// reportAbsence rewords a problem about a field that the caller did not send. Handlers see only its
-// zero value, and call that invalid.
+// reportAbsence rewords a problem about a field that the caller did not send. A handler sees only
+// the field's zero value, so it reports the field as invalid instead of missing.
 func (c *Call) reportAbsence(p *problem.Problem) *problem.Problem {
 	required, absent := c.absent[p.Field]
 	if !absent || p.Kind != problem.InvalidField || strings.Contains(p.Detail, "required") {

@@ -133,7 +133,7 @@ func RawBody(c *Call) ([]byte, error) { return readBody(c.Response(), c.Request(
 // Requests must declare a JSON Content-Type, which an HTML form cannot do. That prevents cross-site
 // request forgery with cookies or client certificates, which a browser sends automatically. A
 // browser never adds a bearer token, so a request with a token may have any Content-Type, as in
-// EMCO.
+// EMCO, the orchestrator whose API the routes for logical clouds follow.
 func JSONBody(c *Call) (*jsonbody.Object, error) {
 	data, read := c.body.([]byte)
 	if !read {

@@ -38,14 +38,14 @@ type Call struct {
 	Object access.Object
 	// body caches the request body once [Body] or [JSONBody] has read it.
 	body any
-	// absent has the fields that the body of [Body] lacks. The value says whether openapi.yaml
-	// requires the field.
+	// absent has the fields that are missing from the body that [Body] decoded. The value says
+	// whether openapi.yaml requires the field.
 	absent map[string]bool
 	// View is the state from which a read is answered, and AgeMs is an upper bound on the age of
 	// that state in milliseconds. View is nil on routes that are not reads.
 	View  *fsm.View
 	AgeMs int64
-	// sandbox replaces the replicated state, if it is set.
+	// sandbox is set during a dry run, where it replaces the replicated state.
 	sandbox *fsm.CloudSandbox
 }
 

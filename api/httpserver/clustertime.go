@@ -6,8 +6,8 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// EndOfWait estimates when cluster time will reach untilMS. It returns the zero time if that has
-// happened.
+// EndOfWait estimates when cluster time will reach untilMS. It returns the zero time if cluster
+// time has already reached it.
 func EndOfWait(view *fsm.View, untilMS uint64) time.Time {
 	now := view.Meta().GetClusterTimeMs()
 	if untilMS <= now {

@@ -107,7 +107,7 @@ func (c *connectionLimiter) admit(raw net.Conn) *countedConn {
 	return admitted
 }
 
-// countedConn is a counted connection.
+// countedConn is a connection that counts toward the limit of a [connectionLimiter].
 type countedConn struct {
 	net.Conn
 	limiter *connectionLimiter
@@ -165,7 +165,7 @@ func (c *countedConn) addBusy(change int) {
 	}
 }
 
-// connKey is the context key of the request's conn.
+// connKey is the context key of the request's [countedConn].
 type connKey struct{}
 
 // connContext implements http.Server.ConnContext.
@@ -192,12 +192,12 @@ func (c *connectionLimiter) trackRequests(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
-		a := &trackedBody{ReadCloser: r.Body, conn: counted}
-		defer a.markAnswered()
+		body := &trackedBody{ReadCloser: r.Body, conn: counted}
+		defer body.markAnswered()
 		if r.ContentLength == 0 {
-			a.markReceived()
+			body.markReceived()
 		}
-		r.Body = a
+		r.Body = body
 		next.ServeHTTP(w, r)
 	})
 }
@@ -210,8 +210,8 @@ type trackedBody struct {
 
 	// mu is needed because goroutines other than the handler's can read the body.
 	mu       sync.Mutex
-	complete bool
-	done     bool
+	received bool
+	answered bool
 }
 
 // Read implements io.Reader.
@@ -226,8 +226,8 @@ func (b *trackedBody) Read(p []byte) (int, error) {
 func (b *trackedBody) markReceived() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !b.complete && !b.done {
-		b.complete = true
+	if !b.received && !b.answered {
+		b.received = true
 		b.conn.addBusy(1)
 	}
 }
@@ -235,8 +235,8 @@ func (b *trackedBody) markReceived() {
 func (b *trackedBody) markAnswered() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.done = true
-	if b.complete {
+	b.answered = true
+	if b.received {
 		b.conn.addBusy(-1)
 	}
 }

@@ -19,7 +19,7 @@ import (
 func (s *Server) problemOf(err error, r *http.Request) *problem.Problem {
 	var p *problem.Problem
 	var refusal *fsm.Refusal
-	var http *echo.HTTPError
+	var echoErr *echo.HTTPError
 	switch {
 	case errors.As(err, &p):
 		return p
@@ -36,8 +36,8 @@ func (s *Server) problemOf(err error, r *http.Request) *problem.Problem {
 		return problem.New(problem.WrongNetwork, "%s", err)
 	case errors.As(err, &refusal):
 		return refusalProblem(refusal)
-	case errors.As(err, &http):
-		return echoProblem(http)
+	case errors.As(err, &echoErr):
+		return echoProblem(echoErr)
 	}
 	return problem.New(problem.Internal, "internal error: search the server logs for the request ID")
 }

@@ -34,7 +34,8 @@ const (
 )
 
 // formerLeaderGrace is how long a follower still waits for the answer of a node that no longer
-// leads. The request itself may have transferred the leadership.
+// leads. An answer may still come, because the forwarded request itself may have been a leadership
+// transfer.
 const formerLeaderGrace = 3 * time.Second
 
 // shouldForward reports whether this node fetches the leader's answer instead of redirecting the
@@ -45,7 +46,7 @@ func (c *Call) shouldForward() bool {
 	}
 	wanted, err := strconv.ParseBool(c.Request().Header.Get(wire.ForwardHeader))
 	if err != nil {
-		// A person's computer usually reaches only the balancer.
+		// A person's computer usually reaches only the load balancer, so a redirect would fail.
 		wanted = c.server.cfg.ForwardToLeader || c.Caller.Person != nil
 	}
 	return wanted || c.cannotRedirect()
@@ -81,11 +82,11 @@ func (c *Call) forward() error {
 		return err
 	}
 	defer body.detach()
-	leave, err := c.server.forwardSlots.acquire(c)
+	release, err := c.server.forwardSlots.acquire(c)
 	if err != nil {
 		return err
 	}
-	defer leave()
+	defer release()
 
 	status := c.Node().Status()
 	i := slices.IndexFunc(status.Peers, func(p node.Peer) bool {
@@ -118,7 +119,8 @@ func (c *Call) forward() error {
 	return nil
 }
 
-// forwardContext keeps a long poll from delaying this node's shutdown. Other requests may finish.
+// forwardContext returns the context for a forwarded request. A long poll is canceled when this
+// node shuts down, so that it does not delay the shutdown. Other requests are allowed to finish.
 func (c *Call) forwardContext() (context.Context, context.CancelFunc) {
 	if c.Query.Has(waitParam) {
 		return c.UntilShutdown()
@@ -150,11 +152,11 @@ func (c *Call) forwardedRequest(ctx context.Context, address string, body *forwa
 	return out, nil
 }
 
-// headersForFollower end at the node that the caller has connected to.
+// headersForFollower lists the request headers that a follower does not forward to the leader.
 var headersForFollower = []string{
-	// The delegation replaces the credentials.
+	// The encrypted delegation in callerHeader replaces the credentials.
 	"Authorization", "Proxy-Authorization", "Cookie",
-	// The follower has checked the origin, which the leader cannot do: it has another host name.
+	// The follower has checked the origin. The leader cannot, because its host name differs.
 	"Origin", "Sec-Fetch-Site",
 	// These describe one connection (RFC 9110, section 7.6.1), or how the body travels on it.
 	"Connection", "Proxy-Connection", "Keep-Alive", "Te", "Upgrade", "Expect", "Content-Length",
@@ -172,9 +174,9 @@ func headersForLeader(in *http.Request) http.Header {
 	return header
 }
 
-// askLeader waits for the beginning of the leader's answer. That has no time limit, because a
-// restore can take an hour. Instead it calls cancel if the leader is replaced, which is what
-// happens to a leader that hangs.
+// askLeader sends the request and waits for the leader's response headers. The wait has no time
+// limit, because a restore can take an hour. But a leader that hangs is soon replaced, and
+// askLeader then calls cancel.
 func (c *Call) askLeader(request *http.Request, leader string, cancel func()) (*http.Response, error) {
 	waiting, answered := context.WithCancel(request.Context())
 	defer answered()
@@ -215,7 +217,8 @@ func (s *Server) ServeForwarded(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "invalid forwarded request", http.StatusForbidden)
 		return
 	}
-	// The timeouts of the Raft port are only seconds. These are the ones of the API's port.
+	// The Raft port's timeouts are only a few seconds, so replace them with the API port's
+	// timeouts.
 	link.AllowPauses(link.ConnOf(r.Context()))
 	control := http.NewResponseController(w)
 	_ = control.SetWriteDeadline(time.Now().Add(writeTimeout))

@@ -13,19 +13,19 @@ const (
 	// maxForwarded is how many requests a follower forwards at once. Each takes one of the 1,024
 	// connections of the leader's Raft port, which replication and signing need too.
 	maxForwarded = 128
-	// slotTimeout is how long a further request waits for its turn.
+	// slotTimeout is how long a request waits for a free slot.
 	slotTimeout = 5 * time.Second
 )
 
-// forwardSlots limits the requests that are forwarded at once. Long polls get half of the slots,
-// and a quarter is kept for the cluster's operators, so that waiting pods block neither the renewal
-// of a lease nor a pause.
+// forwardSlots limits the requests that are forwarded at once. Long polls may use at most half of
+// the slots, so that waiting pods cannot block lease renewals. A quarter is reserved for the
+// cluster's operators, so that pods cannot block a request to pause signing.
 type forwardSlots struct {
 	all, ordinary, longPolls chan struct{}
 }
 
 func newForwardSlots(maxConnections int) forwardSlots {
-	n := min(maxForwarded, max(4, maxConnections/4)) // A node with few open files forwards less.
+	n := min(maxForwarded, max(4, maxConnections/4)) // A low open-file limit means fewer slots.
 	return forwardSlots{
 		all:       make(chan struct{}, n),
 		ordinary:  make(chan struct{}, n*3/4),
@@ -33,11 +33,11 @@ func newForwardSlots(maxConnections int) forwardSlots {
 	}
 }
 
-// acquire takes a slot. A long poll that finds none is turned into a request that the leader
-// answers at once.
-func (s forwardSlots) acquire(c *Call) (leave func(), err error) {
+// acquire takes a slot. If all slots for long polls are taken, it removes the request's wait
+// parameter, so that the leader answers at once.
+func (s forwardSlots) acquire(c *Call) (release func(), err error) {
 	var taken []chan struct{}
-	leave = func() {
+	release = func() {
 		for _, slots := range taken {
 			<-slots
 		}
@@ -62,12 +62,12 @@ func (s forwardSlots) acquire(c *Call) (leave func(), err error) {
 		case slots <- struct{}{}:
 			taken = append(taken, slots)
 		case <-ctx.Done():
-			leave()
+			release()
 			return nil, problem.New(problem.Overloaded,
 				"this node already forwards %d requests: repeat later, or ask the leader", cap(slots))
 		}
 	}
-	return leave, nil
+	return release, nil
 }
 
 // operatesCluster reports whether the caller is an operator or admin without limits.

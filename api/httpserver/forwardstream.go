@@ -19,9 +19,9 @@ type forwardedBody struct {
 	length  int64 // length is -1 if it is unknown.
 
 	mu sync.Mutex
-	// caller sets the deadlines of a body that is streamed. It is nil once the handler has
-	// returned, after which the transport may still read.
-	caller *http.ResponseController
+	// deadlines sets the deadlines of a body that is streamed. It is set to nil when the handler
+	// returns, because the transport may go on reading after that.
+	deadlines *http.ResponseController
 }
 
 // bodyToForward streams a large body, such as a backup. It reads a small one first, so that a slow
@@ -31,28 +31,28 @@ func (c *Call) bodyToForward() (*forwardedBody, error) {
 	mayBeLarge := in.ContentLength < 0 || in.ContentLength > MaxBody
 	if mayBeLarge && c.operatesCluster() {
 		return &forwardedBody{
-			content: in.Body,
-			length:  in.ContentLength,
-			caller:  http.NewResponseController(c.Response()),
+			content:   in.Body,
+			length:    in.ContentLength,
+			deadlines: http.NewResponseController(c.Response()),
 		}, nil
 	}
 	data, err := readAll(c.Response(), in)
 	return &forwardedBody{content: bytes.NewReader(data), length: int64(len(data))}, err
 }
 
-// attachTo gives every request a body that cannot be read twice, even an empty one. If a connection
-// breaks, Go's transport repeats a request without such a body whenever its headers suggest that
-// this is safe, as Idempotency-Key does.
+// attachTo gives every request a body that cannot be read twice, even an empty one. That keeps Go's
+// transport from retrying. Otherwise it would repeat a request after a broken connection whenever a
+// header such as Idempotency-Key suggests that this is safe.
 func (b *forwardedBody) attachTo(r *http.Request) {
 	r.Body = io.NopCloser(b)
 	r.GetBody = nil
 	r.ContentLength = b.length
 	if b.length == 0 {
-		// In chunks, the leader would see a body of unknown length.
+		// With chunked encoding, the leader would see a body of unknown length.
 		r.TransferEncoding = []string{"identity"}
 	}
-	if b.caller != nil {
-		// The leader can refuse before the caller sends the body.
+	if b.deadlines != nil {
+		// This lets the leader refuse the request before the caller sends the body.
 		r.Header.Set("Expect", "100-continue")
 	}
 }
@@ -70,19 +70,20 @@ func (b *forwardedBody) Read(p []byte) (int, error) {
 func (b *forwardedBody) setDeadline(t time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.caller != nil {
-		_ = b.caller.SetReadDeadline(t)
+	if b.deadlines != nil {
+		_ = b.deadlines.SetReadDeadline(t)
 	}
 }
 
 func (b *forwardedBody) detach() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.caller = nil
+	b.deadlines = nil
 }
 
-// relay streams the leader's answer to the caller, and calls cancel if it stalls. If the answer
-// breaks off, so does the caller's connection: otherwise half a backup would look complete.
+// relay streams the leader's answer to the caller, and calls cancel if the transfer stalls. If the
+// answer is cut short, relay aborts the caller's connection, because half a backup would otherwise
+// look complete.
 func (c *Call) relay(answer *http.Response, cancel func()) {
 	answer.Header.Del("Connection")
 	if c.Request().Method == http.MethodHead {
@@ -94,7 +95,7 @@ func (c *Call) relay(answer *http.Response, cancel func()) {
 
 	stalled := time.AfterFunc(stallTimeout, cancel)
 	defer stalled.Stop()
-	out := relayWriter{out: w, caller: http.NewResponseController(c.Response()), stalled: stalled}
+	out := relayWriter{out: w, deadlines: http.NewResponseController(c.Response()), stalled: stalled}
 	if _, err := io.Copy(out, answer.Body); err != nil {
 		c.Log().Warn("forwarded response aborted", "error", err)
 		panic(http.ErrAbortHandler)
@@ -103,14 +104,14 @@ func (c *Call) relay(answer *http.Response, cancel func()) {
 
 // relayWriter extends the time limits of both connections with each write.
 type relayWriter struct {
-	out     io.Writer
-	caller  *http.ResponseController
-	stalled *time.Timer
+	out       io.Writer
+	deadlines *http.ResponseController
+	stalled   *time.Timer
 }
 
 // Write implements io.Writer.
 func (w relayWriter) Write(p []byte) (int, error) {
 	w.stalled.Reset(stallTimeout)
-	_ = w.caller.SetWriteDeadline(time.Now().Add(stallTimeout))
+	_ = w.deadlines.SetWriteDeadline(time.Now().Add(stallTimeout))
 	return w.out.Write(p)
 }

@@ -55,8 +55,8 @@ func (r Route) Forwarded() Route {
 	return r
 }
 
-// OnOwnNetwork makes a leader whose flags contradict the data's network refuse those of the routes
-// that run only on the leader.
+// OnOwnNetwork guards the OnLeader routes among the given routes. The leader refuses them if its
+// flags name a different Ethereum network than the one that the cluster's data belongs to.
 func OnOwnNetwork(routes []Route) []Route {
 	for i, r := range routes {
 		routes[i].needsNetwork = r.servedBy == OnLeader && !r.anyNetwork
@@ -87,8 +87,9 @@ func (r Route) OnError(answer func(*Call, *problem.Problem) (Answer, error)) Rou
 	return r
 }
 
-// Access defines which callers may use a route; the zero value denies all requests. Each route
-// completes it with [Access.WithSessions] or [Access.NoSessions].
+// Access defines which callers may use a route; the zero value denies all requests. Every route
+// must also declare whether browser sessions may use it, with [Access.WithSessions] or
+// [Access.NoSessions].
 type Access struct {
 	access.Rule
 	// Object returns the resource that the request accesses, so that it can be checked against the
@@ -152,12 +153,12 @@ func (c *Call) answer() error {
 		return err
 	}
 	p := c.server.problemOf(err, c.Request())
-	a, unanswered := c.route.onError(c, p)
+	a, handlerErr := c.route.onError(c, p)
 	switch {
-	case errors.Is(unanswered, p):
+	case errors.Is(handlerErr, p):
 		return err
-	case unanswered != nil:
-		return unanswered
+	case handlerErr != nil:
+		return handlerErr
 	}
 	c.logFailure(err, p)
 	return a.send(c)

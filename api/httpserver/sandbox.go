@@ -10,8 +10,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// InSandbox returns a call by the same caller that reads and changes only a sandbox. It checks no
-// access, and may be given only to handlers that have no effect but through [Call.Propose].
+// InSandbox returns a call by the same caller that reads and changes only a sandbox, for a dry run.
+// The returned call checks no access. Pass it only to handlers whose only side effects go through
+// [Call.Propose].
 func (c *Call) InSandbox(
 	ctx context.Context, sandbox *fsm.CloudSandbox, method string, params map[string]string, body []byte,
 ) *Call {

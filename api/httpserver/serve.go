@@ -42,9 +42,9 @@ const (
 // nil. It always closes the listener.
 //
 // With a tlsConfig, it accepts TLS 1.3, and TLS 1.2 with [outside.CipherSuites], because many
-// gateways offer no more to their backends. Without one, Serve uses plain HTTP, and returns
-// [ErrPlainHTTP] unless the address is a loopback address. If Serve is called for several
-// listeners, Config.MaxConnections applies to all of them together.
+// gateways support only TLS 1.2 toward their backends. Without a tlsConfig, Serve uses plain HTTP,
+// and returns [ErrPlainHTTP] unless the address is a loopback address. If Serve is called for
+// several listeners, Config.MaxConnections applies to all of them together.
 func (s *Server) Serve(ctx context.Context, ln net.Listener, tlsConfig *tls.Config) error {
 	if tlsConfig == nil && !IsLoopback(ln.Addr().String()) {
 		_ = ln.Close()

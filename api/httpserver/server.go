@@ -49,8 +49,8 @@ type Config struct {
 	Registry *prometheus.Registry
 	// Shares assigns the keys of shared pools to pods. It is nil if the remote signer is disabled.
 	Shares *shares.Shares
-	// Members sends requests to other members. If it is nil, all callers are redirected to the
-	// leader.
+	// Members is the transport for requests to other members. If it is nil, all callers are
+	// redirected to the leader.
 	Members http.RoundTripper
 	// ForwardToLeader makes a follower forward the requests that do not say whether they want a
 	// redirect.

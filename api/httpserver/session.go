@@ -85,7 +85,7 @@ func (c *Call) Addresses() access.Addresses { return c.server.gate.Addresses() }
 
 func (c *Call) inSession() bool { return !c.server.gate.SessionEnd(c.Request()).IsZero() }
 
-// sessionUse says whether a browser session may use a route. A route that does not say it denies
+// sessionUse says whether a browser session may use a route. A route that declares nothing denies
 // sessions.
 type sessionUse int
 

@@ -21,21 +21,21 @@ import (
 func Decode[T any](data []byte) (*T, error) {
 	data = Unmarked(data)
 	body := new(T)
-	strict, err := kjson.UnmarshalStrict(data, body)
+	strictErrs, err := kjson.UnmarshalStrict(data, body)
 	if err != nil {
 		if err := checkWellFormed(data, problem.MalformedBody); err != nil {
 			return nil, err
 		}
 	}
-	switch _, encoding := errors.AsType[base64.CorruptInputError](err); {
+	switch _, isBadBase64 := errors.AsType[base64.CorruptInputError](err); {
 	case bytes.TrimSpace(data)[0] != '{':
 		return nil, problem.New(problem.MalformedBody, "expected a JSON object")
-	case encoding:
+	case isBadBase64:
 		return nil, problem.BadField(invalidBase64Path(data, body), "not base64 (RFC 4648, section 4, with padding)")
 	case err != nil:
 		return nil, fieldTypeProblem(err)
-	case len(strict) > 0:
-		return nil, fieldNameProblem(strict[0])
+	case len(strictErrs) > 0:
+		return nil, fieldNameProblem(strictErrs[0])
 	}
 	return body, nil
 }

@@ -15,8 +15,8 @@ func (o *Object) HasValue(name string) bool {
 }
 
 // RefuseEmpty fails if a member is present but empty, as when a script's variable was not set. Call
-// it before reading a member whose absence grants or deletes more than a value would. The effect
-// says what its absence means.
+// it before reading a member whose absence grants or deletes more than a value would. The argument
+// effect tells the user what the absence would mean.
 func (o *Object) RefuseEmpty(name, effect string) {
 	if o.Has(name) && !o.HasValue(name) {
 		o.Fail(name, "empty, so %s: give it a value, or omit the field", effect)

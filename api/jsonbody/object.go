@@ -18,7 +18,8 @@ import (
 // Object is a JSON object in a request body under /v2. Reading a member removes it, so the members
 // that remain at the end are the unknown ones. The first error is kept for [Object.Finish], so that
 // callers need not check for an error after each member. A null value counts as absent, because
-// some clients send null for absent members. Names match in any letter case, as in EMCO.
+// some clients send null for absent members. Names match in any letter case, as in EMCO, the
+// orchestrator whose API /v2 follows.
 type Object struct {
 	path     string // path precedes member names in errors. It is empty or ends with a dot.
 	members  map[string]json.RawMessage
@@ -176,10 +177,10 @@ func (o *Object) Object(name string) *Object {
 }
 
 // List reads an array of objects, and fails if the array is longer than the limit.
-func (o *Object) List(name string, most int) []*Object {
+func (o *Object) List(name string, limit int) []*Object {
 	texts := o.Objects(name)
-	if len(texts) > most {
-		o.Fail(name, "%d entries: expected at most %d", len(texts), most)
+	if len(texts) > limit {
+		o.Fail(name, "%d entries: expected at most %d", len(texts), limit)
 		return nil
 	}
 	list := make([]*Object, len(texts))

@@ -29,9 +29,9 @@ func QuoteName(name string) string {
 
 // Shorten limits the length of a name in an error.
 func Shorten(name string) string {
-	const most = 64
-	if len(name) <= most {
+	const limit = 64
+	if len(name) <= limit {
 		return name
 	}
-	return strings.ToValidUTF8(name[:most], "") + "…"
+	return strings.ToValidUTF8(name[:limit], "") + "…"
 }

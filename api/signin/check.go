@@ -11,8 +11,8 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// A browser that is sent to an unreachable provider never returns, so a node must check for that
-// failure on its own.
+// A browser that is sent to an unreachable OIDC provider never returns, so sign-ins do not reveal
+// that failure. The node therefore probes the provider itself.
 const (
 	checkInterval = 30 * time.Second
 	// recheckInterval is the pause after a failed check.
@@ -61,11 +61,11 @@ func (s *Service) Check(ctx context.Context, v *fsm.View) {
 	}
 	failures := p.health.Report().Failures
 	exchangeFails := failures[signinhealth.ClientRejected].Checked || failures[signinhealth.ExchangeFails].Checked
-	pause := checkInterval
-	if len(failures) > 0 || s.missedCheck {
-		pause = recheckInterval
+	interval := checkInterval
+	if len(failures) > 0 || s.lastCheckFailed {
+		interval = recheckInterval
 	}
-	if time.Since(s.lastCheck) < pause {
+	if time.Since(s.lastCheck) < interval {
 		return
 	}
 	if s.checkDiscovery(ctx) && exchangeFails {
@@ -74,19 +74,21 @@ func (s *Service) Check(ctx context.Context, v *fsm.View) {
 	s.lastCheck = time.Now()
 }
 
-// checkDiscovery reports whether the provider's configuration is usable. A single miss is no
-// failure yet.
+// checkDiscovery reports whether the provider's configuration is usable. Only the second failed
+// check in a row is recorded as a fault.
 func (s *Service) checkDiscovery(ctx context.Context) bool {
 	p := &s.provider
 	_, err := oidc.NewProvider(p.withClient(ctx), p.Issuer)
 	switch {
 	case err == nil:
 		p.health.End(signinhealth.Unreachable, signinhealth.WrongIssuer)
-	case s.missedCheck && !p.worksWithoutDiscovery(ctx, err) && ctx.Err() == nil:
+	case s.lastCheckFailed && !p.worksWithoutDiscovery(ctx, err) && ctx.Err() == nil:
 		_ = p.recordDiscoveryFault(err)
-		p.forgetEndpoints() // People then read whom to ask, instead of their browser's error.
+		// Without endpoints, people see our page that says whom to ask, instead of being sent to
+		// the provider and getting a browser error.
+		p.forgetEndpoints()
 	}
-	s.missedCheck = err != nil
+	s.lastCheckFailed = err != nil
 	return err == nil
 }
 
@@ -104,8 +106,8 @@ func (p *provider) worksWithoutDiscovery(ctx context.Context, failure error) boo
 	return found == nil || found.cause != signinhealth.ExchangeFails
 }
 
-// checkExchange runs only during a failure, because each invented code leaves an error in the
-// provider's log.
+// checkExchange probes the token endpoint with a made-up authorization code. It runs only during a
+// failure, because each such code leaves an error in the provider's log.
 func (p *provider) checkExchange(ctx context.Context) {
 	_, client, err := p.discover(ctx)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 // PageURL returns the address at which browsers open the web page, without a path.
 func (o OIDC) PageURL() string { return strings.TrimSuffix(o.RedirectURL, CallbackPath) }
 
-// describeSignIn tells the command line where a browser must begin. The provider returns only to
-// one host, which needs the attempt's cookie.
+// describeSignIn tells the CLI the URL at which the browser must start the sign-in. The provider
+// redirects back to only one host, so the browser must get the attempt's cookie from that host.
 func (s *Service) describeSignIn(*httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(wire.SignInPage{URL: s.provider.PageURL()}), s.requireOIDC()
 }

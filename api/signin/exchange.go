@@ -16,9 +16,10 @@ import (
 	"github.com/keysteward/keysteward/node/outside"
 )
 
-// Any caller can make a node send any text as a code, and providers answer such texts in many ways.
-// So a failed exchange counts against the provider only if the client is rejected outright, or if a
-// well-formed code of the node's own fails too.
+// This file exchanges an authorization code for tokens, and decides who is to blame if that fails.
+// Any caller can make a node send any text as a code, and providers answer invalid codes in many
+// ways. So a failed exchange counts as a fault only if the provider rejects the OAuth client
+// outright, or if a well-formed code that the node makes up causes a fault too.
 
 // rejection is one failed request to the token endpoint.
 type rejection struct {
@@ -36,8 +37,8 @@ func (r rejection) concernsClient() bool {
 	return !r.concernsGrant() && (namesClient || r.status == http.StatusUnauthorized)
 }
 
-// isOutage does not count the status 500, with which a provider may answer any code that it does
-// not know.
+// isOutage reports whether the token endpoint is down or overloaded. Status 500 does not count,
+// because some providers answer every unknown code with it.
 func (r rejection) isOutage() bool {
 	overloaded := r.status == http.StatusTooManyRequests || r.status > http.StatusInternalServerError
 	speaksOAuth := r.code != "" || r.status == http.StatusBadRequest || r.status == http.StatusInternalServerError
@@ -45,7 +46,7 @@ func (r rejection) isOutage() bool {
 }
 
 // rejections has one entry for each way in which the client has sent its secret. Many providers
-// accept only one of them.
+// accept only one of these ways.
 type rejections []rejection
 
 // fault returns nil if the provider has only rejected the code.
@@ -93,15 +94,16 @@ func (p *provider) exchange(ctx context.Context, client *oauth2.Config, code, ve
 	return nil, errors.New(rejected.mostInformative().text)
 }
 
-// tryInventedCode returns nil if the provider rejects only the code.
+// tryInventedCode sends a made-up code to the token endpoint. It returns nil if the provider
+// rejects only that code, as a working provider does.
 func (p *provider) tryInventedCode(ctx context.Context, client *oauth2.Config) *fault {
 	_, rejected := p.requestTokens(ctx, client, rand.Text(), oauth2.GenerateVerifier())
 	return rejected.fault()
 }
 
-// requestTokens sends the secret in the header, and then in the form. Package oauth2 can do that
-// too, but it drops the first answer. Once the provider has accepted one way, its rejection of the
-// other says nothing, and is left out.
+// requestTokens sends the client secret in the Authorization header and, if that fails, in the form
+// body. Package oauth2 can do that too, but it discards the first error. Once the provider has
+// accepted one way, a rejection of the other way is meaningless, and is left out of the result.
 func (p *provider) requestTokens(
 	ctx context.Context, client *oauth2.Config, code, verifier string,
 ) (*oauth2.Token, rejections) {

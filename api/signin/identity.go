@@ -19,15 +19,15 @@ type identity struct {
 	userInfoOmitsGroups bool
 }
 
-// verificationClaims say whether the provider has verified the address. Entra ID has only the
-// second: the owner of the address's domain has been verified.
+// verificationClaims say whether the provider has verified the address. Entra ID has only xms_edov,
+// which means that the owner of the address's domain has been verified.
 var verificationClaims = []string{"email_verified", "xms_edov"}
 
 // maxEmail is the greatest length of an address (RFC 5321, section 4.5.3.1).
 const maxEmail = 254
 
-// verification reports whether the provider says anything about the address, and whether all that
-// it says confirms it.
+// verification reports whether the provider sent any verification claim for the email address, and
+// whether all such claims are true.
 func (id *identity) verification() (stated, verified bool) {
 	for _, name := range verificationClaims {
 		claim := id.claims[name]
@@ -46,9 +46,10 @@ func (id *identity) hasEmail() bool {
 	return id.claims["email"] != nil && stated
 }
 
-// trustsAddress reports whether an address may name the person. Users can set an unverified address
-// to anything. An operator's domains only make up for a claim that is known to be absent, so they
-// do not count if UserInfo could not be read.
+// trustsAddress reports whether an email address may be used to identify the person. Users can set
+// an unverified address to anything. The domains in --oidc-email-domains stand in for a
+// verification claim only if that claim is known to be absent, so they do not count if the UserInfo
+// endpoint could not be read.
 func (id *identity) trustsAddress(email string) bool {
 	if stated, verified := id.verification(); stated {
 		return verified
@@ -84,7 +85,7 @@ func (id *identity) addUserInfo(userInfo map[string]any) {
 	if !id.hasEmail() && userInfo["email"] != nil {
 		id.claims["email"] = userInfo["email"]
 		for _, name := range verificationClaims {
-			// A denial stays unless UserInfo contradicts it.
+			// If the ID token says "not verified", that stays unless UserInfo contradicts it.
 			if userInfo[name] != nil || isTrue(id.claims[name]) {
 				id.claims[name] = userInfo[name]
 			}

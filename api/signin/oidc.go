@@ -43,7 +43,8 @@ type attempt struct {
 	Next     string    `json:"next"`
 	Cloud    string    `json:"cloud,omitempty"`
 	Expires  time.Time `json:"expires"`
-	// Choose lets the person choose her account. AddedEmail is the result of [OIDC.addsEmail].
+	// Choose makes the provider ask which account to use. AddedEmail is the result of
+	// [OIDC.addsEmail].
 	Choose     bool `json:"choose,omitempty"`
 	AddedEmail bool `json:"addedEmail,omitempty"`
 }
@@ -80,8 +81,8 @@ func (s *Service) startOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	return s.sendToProvider(c, a)
 }
 
-// sendToProvider begins an attempt. If a is one that has added the scope email, it is repeated
-// without that.
+// sendToProvider begins an attempt. If a is an earlier attempt that added the scope "email", the
+// new attempt omits that scope.
 func (s *Service) sendToProvider(c *httpserver.Call, a attempt) (httpserver.Answer, error) {
 	discovered, client, err := s.provider.discover(c.Context())
 	if err != nil {
@@ -107,7 +108,7 @@ func (s *Service) sendToProvider(c *httpserver.Call, a attempt) (httpserver.Answ
 	return seeOther(client.AuthCodeURL(a.State, options...)), nil
 }
 
-// promptForAccount returns the prompt with which a provider lets a person change her account. Every
+// promptForAccount returns the prompt with which a provider lets a person switch accounts. Every
 // provider must support "login" (OpenID Connect Core, section 15.1), and many refuse or ignore
 // "select_account". Google documents only the latter.
 func promptForAccount(discovered *oidc.Provider) string {
@@ -135,7 +136,7 @@ func (s *Service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 			errors.New("the sign-in expired, or did not begin in this browser at the host of --oidc-redirect-url")), nil
 	}
 	if a.AddedEmail && query.Get("error") == "invalid_scope" {
-		return s.sendToProvider(c, a) // The provider has the scope, but not for this client.
+		return s.sendToProvider(c, a) // The provider does not allow this client the scope.
 	}
 	c.SetCookie(access.ExpiredCookie(c.Request(), attemptCookie))
 	if query.Has("error") {
@@ -176,8 +177,8 @@ func (s *Service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	return continueAt(a.Next), nil
 }
 
-// redirectRefused leads a person whom the provider has confirmed, and this cluster has not, to the
-// sign-in form.
+// redirectRefused sends a person back to the sign-in form after the provider has authenticated the
+// person but this cluster has refused access.
 func (s *Service) redirectRefused(c *httpserver.Call, a attempt, id *identity, err error) httpserver.Answer {
 	person := id.user()
 	setFormMessage(c, accountCookie, providerText(cmp.Or(person.Email, "with the subject "+person.Subject), ""))
@@ -215,7 +216,7 @@ func continueAt(path string) httpserver.Answer {
 // setFormMessage passes a text to the sign-in form. It uses a cookie, because a text in the URL
 // would let any link choose what the form says.
 func setFormMessage(c *httpserver.Call, name, text string) {
-	cookie := access.ExpiredCookie(c.Request(), name) //nolint:gosec // it has the attributes
+	cookie := access.ExpiredCookie(c.Request(), name) //nolint:gosec // ExpiredCookie sets the attributes
 	cookie.Value = url.QueryEscape(text)
 	cookie.MaxAge = 60
 	cookie.SameSite = http.SameSiteLaxMode
@@ -226,7 +227,8 @@ func setFormMessage(c *httpserver.Call, name, text string) {
 // removes the cookie, so the text is shown only once.
 func Explanation(c *httpserver.Call) string { return takeFormMessage(c, explanationCookie) }
 
-// RefusedAccount completes the words "Your account" after a refusal, like [Explanation] only once.
+// RefusedAccount names the account that was just refused, in words that can follow "Your account".
+// Like [Explanation], it returns the text only once.
 func RefusedAccount(c *httpserver.Call) string { return takeFormMessage(c, accountCookie) }
 
 func takeFormMessage(c *httpserver.Call, name string) string {
@@ -248,8 +250,8 @@ func failureCode(err error) string {
 	return "oidc-failed"
 }
 
-// redirectFailed leads to the sign-in form, where another attempt has the same destination. A
-// command line may be waiting there.
+// redirectFailed redirects to the sign-in form. It keeps the attempt's destination for the next
+// attempt, because a CLI may be waiting for the browser to arrive there.
 func (s *Service) redirectFailed(c *httpserver.Call, a attempt, code string, err error) httpserver.Answer {
 	if s.logLines.Take("", time.Now()) == 0 {
 		c.Log().Warn("OIDC sign-in failed", "error", err)

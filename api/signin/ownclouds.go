@@ -16,7 +16,8 @@ func (o OIDC) WhomToAsk() string {
 	return cmp.Or(o.Contact, "the operator of your Kubernetes clusters")
 }
 
-// OwnClouds lists the users of live logical clouds that name a person, or one of her groups.
+// OwnClouds lists the users of live logical clouds that name a person, or one of the person's
+// groups.
 func (o OIDC) OwnClouds(v *fsm.View, person access.User) wire.OwnClouds {
 	own := wire.OwnClouds{
 		Clouds:  []wire.OwnCloud{},
@@ -27,7 +28,7 @@ func (o OIDC) OwnClouds(v *fsm.View, person access.User) wire.OwnClouds {
 	own.OmittedGroups = person.OmittedGroups
 	own.Incomplete = person.Incomplete
 	if own.Incomplete {
-		// This keeps clients of all versions from removing contexts.
+		// Clients of all versions remove no kubeconfig contexts while groups are omitted.
 		own.OmittedGroups = max(1, own.OmittedGroups)
 	}
 	suspended := v.IsSuspended(person.Address(), person.Subject)

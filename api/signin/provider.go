@@ -31,12 +31,12 @@ type OIDC struct {
 	ClientSecret func() string
 	// RedirectURL is the full URL at which browsers reach [CallbackPath].
 	RedirectURL string
-	// Scopes lists the scopes to request in addition to "openid". "email" is added if the provider
-	// announces it, unless the list is empty or has "openid".
+	// Scopes lists the scopes to request in addition to "openid". The scope "email" is added too if
+	// the provider advertises it, unless the list is empty or contains "openid".
 	Scopes      []string
 	GroupsClaim string
-	// EmailDomains lists the domains whose addresses count as verified if the provider does not say
-	// whether they are.
+	// EmailDomains lists trusted email domains. If the provider sends no verification claim at all,
+	// an address in one of these domains counts as verified.
 	EmailDomains []string
 	// Transport sends the requests to the provider. If it is nil, the default transport is used.
 	Transport http.RoundTripper
@@ -53,17 +53,17 @@ type provider struct {
 
 	health *signinhealth.Record
 
-	mu         sync.Mutex
-	discovered *oidc.Provider
-	err        error
-	until      time.Time
+	mu          sync.Mutex
+	discovered  *oidc.Provider
+	err         error
+	cachedUntil time.Time
 
 	// acceptedStyle holds the [oauth2.AuthStyle] of the last successful exchange.
 	acceptedStyle atomic.Value
-	// userInfoHasAddresses is set once UserInfo has told this node an address that an ID token
-	// lacked.
+	// userInfoHasAddresses is set once the provider's UserInfo endpoint has given this node an
+	// email address that an ID token lacked.
 	userInfoHasAddresses atomic.Bool
-	// userInfoIsOptional is set once a sign-in at this node has done without UserInfo.
+	// userInfoIsOptional is set once a sign-in at this node has succeeded without UserInfo.
 	userInfoIsOptional atomic.Bool
 }
 
@@ -71,8 +71,9 @@ func (p *provider) withClient(ctx context.Context) context.Context {
 	return oidc.ClientContext(ctx, &http.Client{Transport: p.Transport, Timeout: providerTimeout})
 }
 
-// withClientForSecrets is for requests with the client's secret, a code or a token. The provider's
-// configuration and keys are public, so their requests may be redirected anywhere.
+// withClientForSecrets is for requests that carry the client secret, a code or a token. Its client
+// follows no redirect to another server. withClient needs no such rule, because it fetches only the
+// provider's public configuration and keys.
 func (p *provider) withClientForSecrets(ctx context.Context) context.Context {
 	return oidc.ClientContext(ctx, &http.Client{Transport: outside.SameServer(p.Transport), Timeout: providerTimeout})
 }
@@ -80,7 +81,7 @@ func (p *provider) withClientForSecrets(ctx context.Context) context.Context {
 func (p *provider) discover(ctx context.Context) (*oidc.Provider, *oauth2.Config, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if time.Now().After(p.until) {
+	if time.Now().After(p.cachedUntil) {
 		p.fetchEndpoints(context.WithoutCancel(ctx))
 	}
 	if p.err != nil {
@@ -96,29 +97,29 @@ func (p *provider) discover(ctx context.Context) (*oidc.Provider, *oauth2.Config
 	}, nil
 }
 
-// fetchEndpoints needs the lock.
+// fetchEndpoints runs OIDC discovery and caches the result. The caller must hold p.mu.
 func (p *provider) fetchEndpoints(ctx context.Context) {
 	p.discovered, p.err = oidc.NewProvider(p.withClient(ctx), p.Issuer)
 	if p.err != nil {
 		p.err = p.recordDiscoveryFault(p.err)
-		p.until = time.Now().Add(discoveryRetry)
+		p.cachedUntil = time.Now().Add(discoveryRetry)
 		return
 	}
-	p.until = time.Now().Add(discoveryLifetime)
+	p.cachedUntil = time.Now().Add(discoveryLifetime)
 	p.health.End(signinhealth.Unreachable, signinhealth.WrongIssuer)
 }
 
 func (p *provider) forgetEndpoints() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.until = time.Time{}
+	p.cachedUntil = time.Time{}
 }
 
 // identify exchanges the code for an ID token, and verifies its signature, issuer, audience, expiry
 // and nonce (OpenID Connect Core, section 3.1.3.7). Claims that the ID token lacks are fetched from
 // the UserInfo endpoint.
 func (p *provider) identify(ctx context.Context, code string, a attempt) (*identity, error) {
-	// A browser that leaves must not look like a provider that fails.
+	// Ignore cancellation, so that a browser's disconnect is not recorded as a provider fault.
 	ctx = context.WithoutCancel(ctx)
 	discovered, client, err := p.discover(ctx)
 	if err != nil {
@@ -130,7 +131,8 @@ func (p *provider) identify(ctx context.Context, code string, a attempt) (*ident
 	}
 	raw, _ := tokens.Extra("id_token").(string)
 	if raw == "" {
-		// This is no fault, because a person can remove the scope openid from the provider's URL.
+		// This is not recorded as a fault, because a person can remove the scope openid from the
+		// provider's URL.
 		return nil, errors.New("the provider sent no ID token")
 	}
 	token, err := discovered.Verifier(&oidc.Config{ClientID: p.ClientID}).Verify(ctx, raw)
@@ -151,12 +153,12 @@ func (p *provider) identify(ctx context.Context, code string, a attempt) (*ident
 		p.health.Pass(signinhealth.UserInfoFails)
 		return id, nil
 	}
-	var more map[string]any
+	var userInfoClaims map[string]any
 	info, err := discovered.UserInfo(p.withClientForSecrets(ctx), oauth2.StaticTokenSource(tokens))
 	switch {
 	case err != nil: // checkUserInfo decides whether the ID token is enough.
 		id.userInfoFailure = providerText(err.Error(), tokens.AccessToken)
-	case info.Subject != token.Subject || info.Claims(&more) != nil:
+	case info.Subject != token.Subject || info.Claims(&userInfoClaims) != nil:
 		// See OpenID Connect Core, section 5.3.2.
 		return nil, p.recordFault(signinhealth.UserInfoFails,
 			"the provider's UserInfo is about another subject than its ID token")
@@ -164,7 +166,7 @@ func (p *provider) identify(ctx context.Context, code string, a attempt) (*ident
 		p.health.Pass(signinhealth.UserInfoFails, signinhealth.AddressSuspended)
 	}
 	before := id.user()
-	id.addUserInfo(more)
+	id.addUserInfo(userInfoClaims)
 	if before.LacksAddress() && !id.user().LacksAddress() {
 		p.userInfoHasAddresses.Store(true)
 	}

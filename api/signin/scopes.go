@@ -9,9 +9,10 @@ import (
 const scopeEmail = "email"
 
 // addsEmail reports whether to request the scope email although the operator's list lacks it. An
-// operator who sets the list to "groups" replaces its default without wanting to, and then no
-// suspension by address matches. But a provider can answer an unknown scope with a page of its own,
-// so it must announce this one. A list that is empty or has "openid" is meant to be complete.
+// operator who sets the list to "groups" unintentionally drops "email" from the default. Sessions
+// would then have no address, and no suspension by address could match. The scope is added only if
+// the provider advertises it, because a provider can answer an unknown scope with its own error
+// page. A list that is empty or contains "openid" is taken to be complete.
 func (o OIDC) addsEmail(discovered *oidc.Provider) bool {
 	if len(o.Scopes) == 0 || slices.Contains(o.Scopes, oidc.ScopeOpenID) || slices.Contains(o.Scopes, scopeEmail) {
 		return false

@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node/ratelimit"
 )
 
-// Service has the operations on sessions, and knows why they fail.
+// Service implements the operations on sessions, and records why sign-ins fail.
 type Service struct {
 	provider provider
 	cookies  *access.Cookies
@@ -21,8 +21,8 @@ type Service struct {
 	exchanges, logLines *ratelimit.Buckets
 
 	// Only [Service.Check] uses these fields.
-	lastCheck   time.Time
-	missedCheck bool
+	lastCheck       time.Time
+	lastCheckFailed bool
 }
 
 // New creates the service. If cfg is the zero value, OIDC is disabled.

@@ -6,8 +6,9 @@ import (
 	"github.com/keysteward/keysteward/node/clouds"
 )
 
-// unavailableReferences returns the references of a live cloud for which users cannot log in. A
-// deleted reference gives no more kubeconfigs, although it stays in the plan until the next update.
+// unavailableReferences returns those cluster references of a live logical cloud whose Kubernetes
+// clusters users cannot log in to. That includes deleted references: they stay in the cloud's plan
+// until its next update, but yield no more kubeconfigs.
 func unavailableReferences(v *fsm.View, cloud *fsmpb.LogicalCloud) (references []string) {
 	for _, name := range cloud.GetPlan().GetReferences() {
 		reference := v.ClusterReference(cloud.GetProject(), cloud.GetMetadata().GetName(), name)

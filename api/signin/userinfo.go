@@ -8,10 +8,15 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// A failure of UserInfo is no empty answer. But some providers announce an endpoint that never
-// works, and no status tells those from an outage. So a sign-in without an address fails if
-// UserInfo is known to have addresses, or if one is suspended. Otherwise her session says that it
-// is incomplete. Where the subjects are the addresses, a suspension needs no UserInfo.
+// This file decides what happens to a sign-in when the OIDC provider's UserInfo endpoint fails. A
+// failure must not count as an empty answer, because it could hide a suspended email address. But
+// some providers advertise an endpoint that never works, and no HTTP status distinguishes that from
+// an outage.
+//
+// So a sign-in that lacks an address fails only if UserInfo is known to supply addresses, or if any
+// address is suspended. Otherwise the sign-in succeeds, and the session is marked as incomplete if
+// a logical cloud needs the missing claim. If the provider uses addresses as subjects, suspensions
+// are checked against the subject and need no UserInfo.
 
 // checkUserInfo returns an error if the sign-in cannot go on, because UserInfo has failed.
 func (p *provider) checkUserInfo(v *fsm.View, seen access.Addresses, id *identity, a attempt) error {
@@ -32,10 +37,11 @@ func (p *provider) checkUserInfo(v *fsm.View, seen access.Addresses, id *identit
 	return nil
 }
 
-// subjectsAreAddresses reports whether her subject is enough to compare her with the suspended
-// addresses. An @ does not show that, because a login name can have one and differ from the
-// address. So each suspended address must be known as its owner's subject, and the provider must
-// give no others.
+// subjectsAreAddresses reports whether the person's subject can be compared with the suspended
+// addresses in place of the missing address. An @ in the subject does not prove that, because a
+// login name can contain an @ and still differ from the address. So each suspended address must be
+// known to equal its owner's subject, and the provider must not have recently supplied an address
+// that can differ from its subject.
 func subjectsAreAddresses(v *fsm.View, seen access.Addresses, id *identity) bool {
 	if id.user().Address() == "" || seen.MayDiffer() {
 		return false
@@ -58,7 +64,7 @@ func (p *provider) missesAddress(id *identity, a attempt) bool {
 }
 
 // needsUserInfoForRole reports whether the failure of UserInfo explains why a person has no role.
-// It does not where others sign in without UserInfo.
+// It is no explanation if other people have signed in without UserInfo.
 func (p *provider) needsUserInfoForRole(id *identity) bool {
 	return id.userInfoFailure != "" && !id.hasGroups() && !p.userInfoIsOptional.Load()
 }
@@ -79,8 +85,8 @@ func suspendsAnAddress(v *fsm.View) bool {
 	return false
 }
 
-// mayLackClouds reports whether some cloud names people by a claim that the provider has left out,
-// or has failed to give.
+// mayLackClouds reports whether the person may be missing access to a logical cloud, because that
+// cloud identifies people by a claim that the provider omitted or failed to deliver.
 func (id *identity) mayLackClouds(v *fsm.View) bool {
 	failed := id.userInfoFailure != ""
 	lacksGroups := (!id.hasGroups() && failed) || (id.omitsGroups() && len(id.user().Groups) == 0)

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// leastBytes is the smallest amount of memory or storage that is plausible without a unit.
-const leastBytes = 1 << 20
+// minPlausibleBytes is the smallest amount of memory or storage that is plausible without a unit.
+const minPlausibleBytes = 1 << 20
 
 var (
 	quantity        = regexp.MustCompile(`^\+?([0-9.]{1,30})([a-zA-Z]{0,2})$`)
@@ -20,9 +20,10 @@ var (
 	fractions       = map[string]float64{"": 1, "m": 1e3, "u": 1e6, "n": 1e9}
 )
 
-// AmountWarnings returns a warning for each quantity that cannot be meant, such as 512m of memory.
-// Each begins with where, the name of the quota or defaults. Kubernetes accepts such quantities,
-// and so do the servers, because stored clouds can have them.
+// AmountWarnings returns a warning for each quantity that is almost certainly a mistake, such as
+// 512m (millibytes) of memory. Each warning begins with where, which names the quota or the
+// defaults. Kubernetes accepts such quantities. The servers accept them too, because stored clouds
+// can already contain them.
 func AmountWarnings(where string, amounts map[string]string) (warnings []string) {
 	for _, name := range slices.Sorted(maps.Keys(amounts)) {
 		if warning := amountWarning(name, amounts[name]); warning != "" {
@@ -42,7 +43,7 @@ func amountWarning(resource, amount string) string {
 	divisor, isSmallUnit := fractions[parts[2]]
 	switch {
 	case number == 0:
-	case resourceInBytes.MatchString(resource) && isSmallUnit && number/divisor < leastBytes:
+	case resourceInBytes.MatchString(resource) && isSmallUnit && number/divisor < minPlausibleBytes:
 		bytes := strconv.FormatFloat(number/divisor, 'f', -1, 64)
 		return fmt.Sprintf("%s: %s means %s bytes: write %sMi for mebibytes, or %[4]sGi for gibibytes",
 			resource, amount, bytes, digits)

@@ -1,5 +1,5 @@
 package wire
 
-// MaxCloudMembers is the maximum length of each of a cloud's lists of groups, ClusterRoles, and
-// users besides the default one.
+// MaxCloudMembers is the maximum length of each of these lists of a logical cloud: its groups, its
+// ClusterRoles, and its users, not counting the default user.
 const MaxCloudMembers = 64

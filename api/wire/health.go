@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// Label returns the word that people see for the state. A state of a newer server is "Not known".
+// Label returns the word that people see for the state. For a state that only a newer server knows,
+// it returns "Not known".
 func (s HealthState) Label() string {
 	switch s {
 	case HealthStateWorking:
@@ -45,8 +46,9 @@ func (s HealthState) Rank() int {
 	}
 }
 
-// Concern returns the verdict of the page and of the command line, or "" if all is well. Items wait
-// to see whether a fault lasts, so members and rows count too.
+// Concern returns the one-line verdict that the web page and the CLI show, or "" if everything is
+// healthy. An attention item appears only after a fault has lasted a while, so Concern also checks
+// the members and the rows of the epoch grid directly.
 func (o Overview) Concern() string {
 	isUnready := func(m MemberFigures) bool { return m.State != MemberStateLeader && m.State != MemberStateInSync }
 	missesDuties := func(r EpochRow) bool { return r.Object.Health.State.Rank() <= HealthStateDegraded.Rank() }

@@ -11,22 +11,24 @@ type SignerFailure struct {
 	// Reason is a code for programs, and equals the label of keysteward_signatures_refused_total.
 	// It is empty in errors of signer-proxy itself, and in answers of nodes up to version 0.5.0.
 	Reason string `json:"reason,omitempty"`
-	// Unopposed is set with the reason "unconfirmed" if none of this node's beacon nodes is against
-	// the vote. The node has seen no danger, so another one may be asked.
+	// Unopposed is set with the reason "unconfirmed" if none of this node's beacon nodes
+	// contradicts the attestation. The node has seen no danger, so the caller may ask another node.
 	Unopposed bool `json:"unopposed,omitempty"`
-	// Undecided is set if the vote still waits for this node's beacon nodes, which may lack its
-	// block because that is invalid. No other node may be asked.
+	// Undecided is set if this node is still waiting for its beacon nodes to confirm the
+	// attestation. They may lack the attested block because it is invalid, so the caller must not
+	// ask another node.
 	Undecided bool `json:"undecided,omitempty"`
 }
 
 // SignerRepeatHeader says for how many more milliseconds the caller would repeat a signing request.
-// A node then answers a vote that waits for beacon nodes early, with status 202 and
-// [SignerFailure.Undecided], and the caller repeats it at that node.
+// With this header, a node that is still waiting for its beacon nodes to confirm an attestation
+// answers early, with status 202 and [SignerFailure.Undecided]. The caller then repeats the request
+// at the same node.
 const SignerRepeatHeader = "Keysteward-Repeat-Ms"
 
 const (
-	// ReasonLostRace is the [SignerFailure.Reason] if another pod of a shared pool was first with a
-	// different message.
+	// ReasonLostRace is the [SignerFailure.Reason] if another pod of a shared pool got a different
+	// message signed first.
 	ReasonLostRace = "lost-race"
 	// LostRacePhrase is in the message of every lost race. Versions up to 0.5.0 have no other way
 	// to report or recognize one.

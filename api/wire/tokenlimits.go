@@ -1,11 +1,12 @@
 package wire
 
-// UnsafeLimits returns the limits of a caller whose absence means all, and not none. That depends
-// on the other limits.
+// UnsafeLimits returns the limits that are dangerous to leave empty, because their absence gives
+// the caller access to all namespaces, projects or pools instead of none. The result depends on
+// which other limits are set, as hasValue reports.
 func UnsafeLimits(hasValue func(limit string) bool) []string {
 	limits := []string{"namespaces"}
-	// Next to another limit, no projects means access to none. The same holds for pools, unless
-	// namespaces give access to keys.
+	// If another limit is set, a caller without projects has access to no project. The same holds
+	// for pools, unless namespaces are set: they give access to keys of any pool.
 	if !hasValue("namespaces") && !hasValue("pools") {
 		limits = append(limits, "projects")
 	}

@@ -8,7 +8,8 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// String describes the order for the person who decides whether it is paid.
+// String describes the order, a set of deposits that are not signed yet, for the operator who
+// decides whether to pay it.
 func (o UnpaidOrder) String() string {
 	const gweiPlaces = format.ETHDigits - format.GweiDigits
 	each := big.NewInt(o.AmountGwei)

@@ -20,9 +20,9 @@ import (
 const (
 	// batchDelay is how long to wait for further records that can share a disk sync.
 	batchDelay = 200 * time.Millisecond
-	// The delay after a failure doubles from firstRetry to lastRetry.
+	// The delay after a failure doubles from firstRetry to maxRetry.
 	firstRetry = time.Second
-	lastRetry  = 30 * time.Second
+	maxRetry   = 30 * time.Second
 	// hangsAfter is the duration after which a batch that is still being written counts as a
 	// failure.
 	hangsAfter = 10 * time.Second
@@ -115,7 +115,7 @@ func (s *Shipper) Run(ctx context.Context) error {
 	if s.stream != nil {
 		s.stream.stopping = ctx.Done()
 	}
-	retry := sleep.Backoff{First: firstRetry, Max: lastRetry}
+	retry := sleep.Backoff{First: firstRetry, Max: maxRetry}
 	for ctx.Err() == nil {
 		view := s.cfg.View()
 		changes := view.WatchAudit()
@@ -231,15 +231,16 @@ func gapAfter(view *fsm.View, last, anchor audit.Head) *audit.Gap {
 			Reason: "records were dropped before they could be written to this file",
 		}
 	}
-	now := anchor
+	current := anchor
 	if a := view.AuditBy(last.Seq); a != nil {
-		now = audit.Head{Seq: last.Seq, Hash: a.GetHash()}
+		current = audit.Head{Seq: last.Seq, Hash: a.GetHash()}
 	}
-	if now.Seq == last.Seq && len(now.Hash) > 0 && len(last.Hash) > 0 && now.Hash.String() != last.Hash.String() {
+	if current.Seq == last.Seq && len(current.Hash) > 0 && len(last.Hash) > 0 &&
+		current.Hash.String() != last.Hash.String() {
 		return &audit.Gap{
 			First: anchor.Seq + 1, Last: anchor.Seq, Anchor: anchor.Hash,
 			Reason: fmt.Sprintf("history replaced: record %d was %s and is now %s; all available records follow",
-				last.Seq, last.Hash, now.Hash),
+				last.Seq, last.Hash, current.Hash),
 		}
 	}
 	return nil

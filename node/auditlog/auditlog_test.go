@@ -226,7 +226,7 @@ func TestRecoveryAfterAMissingFolder(t *testing.T) {
 		require.Contains(t, check.Detail, "not written since record 3: ")
 		require.EqualValues(t, 2, s.shipper.Lag())
 		require.NoError(t, os.Rename(away, s.dir))
-		settle(2 * lastRetry)
+		settle(2 * maxRetry)
 		require.True(t, s.shipper.Check().OK)
 		s.requireAll(1, s.path())
 		stop()

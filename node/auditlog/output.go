@@ -15,7 +15,8 @@ import (
 	"github.com/keysteward/keysteward/node/atomicfile"
 )
 
-// ErrForeignFile says that the file contains other data, which was left unchanged.
+// ErrForeignFile means that the file contains something other than audit records. The file was left
+// unchanged.
 var ErrForeignFile = errors.New("file does not contain audit records: choose another file, or move this one")
 
 // ErrInUse means that the file is locked.
@@ -44,11 +45,11 @@ func (s *Shipper) reopen() error {
 // reopenIfMoved opens the file again if it was rotated or is closed, and reports whether it did.
 func (s *Shipper) reopenIfMoved() (reopened bool, err error) {
 	if s.out != nil {
-		mine, err := s.out.file.Stat()
+		opened, err := s.out.file.Stat()
 		if err != nil {
 			return false, fmt.Errorf("audit file: %w", err)
 		}
-		if named, err := os.Stat(s.cfg.Path); err == nil && os.SameFile(mine, named) {
+		if atPath, err := os.Stat(s.cfg.Path); err == nil && os.SameFile(opened, atPath) {
 			return false, nil
 		}
 	}

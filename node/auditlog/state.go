@@ -23,9 +23,9 @@ func readState(path string) (h audit.Head, restores uint64, err error) {
 	if err != nil {
 		return h, 0, fmt.Errorf("read position in the audit file: %w", err)
 	}
-	mark, number, counted := strings.Cut(strings.TrimSpace(string(text)), " ")
+	mark, number, hasRestores := strings.Cut(strings.TrimSpace(string(text)), " ")
 	h, err = audit.ParseMark(mark)
-	if counted && err == nil {
+	if hasRestores && err == nil {
 		restores, err = strconv.ParseUint(number, 10, 64)
 	}
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/audit"
 )
 
-// stopGrace is how long a node that stops still waits for the reader of a stream.
+// stopGrace is how long a stopping node waits for the reader of a stream.
 const stopGrace = time.Second
 
 var errNotRead = errors.New("the audit records are not being read: the rest follows at the next start")
@@ -25,8 +25,8 @@ type stream struct {
 	torn bool
 }
 
-// shipToStream records the lines that were written, also if the rest of the batch fails, so that a
-// retry does not repeat them.
+// shipToStream writes a batch to the stream. Even if the batch fails partway, it records the lines
+// that were written, so that a retry does not repeat them.
 func (s *Shipper) shipToStream(view *fsm.View, batch []audit.Line) error {
 	written, err := s.stream.append(batch)
 	if written == 0 {
@@ -62,8 +62,8 @@ func (s *stream) append(lines []audit.Line) (_ int, err error) {
 	return int(written.Load()), err
 }
 
-// write uses one system call for each line, so that the node's log cannot split it if both go to
-// the same pipe.
+// write uses one system call for each line, so that a log message cannot land in the middle of a
+// line if the node's log goes to the same pipe.
 func (s *stream) write(l audit.Line) error {
 	text := make([]byte, 0, typicalLine)
 	if s.torn {

@@ -127,13 +127,13 @@ const nameTimeLayout = "20060102T150405Z"
 // ParseName returns the [Lineage] and the time in a [Manifest.Name]. ok is false if the name is
 // invalid.
 func ParseName(name string) (lineage string, madeAt time.Time, ok bool) {
-	rest, ends := strings.CutSuffix(name, Suffix)
-	rest, begins := strings.CutPrefix(rest, "keysteward-")
-	rest, index, has := cutLast(rest)
-	lineage, stamp, also := cutLast(rest)
+	rest, hasSuffix := strings.CutSuffix(name, Suffix)
+	rest, hasPrefix := strings.CutPrefix(rest, "keysteward-")
+	rest, index, hasIndex := cutLast(rest)
+	lineage, stamp, hasStamp := cutLast(rest)
 	madeAt, err := time.Parse(nameTimeLayout, stamp)
-	digits := strings.Trim(index, "0123456789") == ""
-	ok = ends && begins && has && also && lineage != "" && index != "" && digits && err == nil
+	onlyDigits := strings.Trim(index, "0123456789") == ""
+	ok = hasSuffix && hasPrefix && hasIndex && hasStamp && lineage != "" && index != "" && onlyDigits && err == nil
 	return lineage, madeAt, ok
 }
 

@@ -161,7 +161,7 @@ func (r *Reader) next() error {
 	return nil
 }
 
-// end compares the trailer with what was read. Nothing may follow it.
+// end compares the trailer with what was read. Nothing may follow the trailer.
 func (r *Reader) end(trailer []byte) error {
 	if err := json.Unmarshal(trailer, &r.trailer); err != nil {
 		return fmt.Errorf("%w: trailer: %w", ErrDamaged, err)

@@ -23,24 +23,24 @@ const (
 	LogFull     LogFault = "enospc"
 )
 
-const stall = "stall "
+const stallPrefix = "stall "
 
 var errLogFault = errors.New("not a fault of a log")
 
 // parse returns the error with which a write must fail, or the time by which it must be delayed.
-func (l LogFault) parse() (err error, late time.Duration) { //nolint:revive,staticcheck // the first is a value here
+func (l LogFault) parse() (err error, delay time.Duration) { //nolint:revive,staticcheck // err is data, not a failure
 	switch l {
 	case LogBroken, LogUnsynced:
 		return syscall.EIO, 0
 	case LogFull:
 		return syscall.ENOSPC, 0
 	}
-	text, _ := strings.CutPrefix(string(l), stall)
-	late, err = time.ParseDuration(text)
+	text, _ := strings.CutPrefix(string(l), stallPrefix)
+	delay, err = time.ParseDuration(text)
 	if err != nil {
 		return fmt.Errorf("%w: %q", errLogFault, string(l)), 0
 	}
-	return nil, late
+	return nil, delay
 }
 
 func (f Folder) logFile(node string) string { return filepath.Join(string(f), node+".log") }
@@ -53,7 +53,7 @@ func (f Folder) FailLog(node string, how LogFault) error {
 // StallLog delays every write to the node's log until HealLog is called. HealLog also releases the
 // writes that are waiting.
 func (f Folder) StallLog(node string, by time.Duration) error {
-	return f.writeFile(f.logFile(node), stall+by.String())
+	return f.writeFile(f.logFile(node), stallPrefix+by.String())
 }
 
 // HealLog ends FailLog and StallLog.
@@ -92,14 +92,14 @@ func (f Folder) write(node string, do func() error) error {
 		return do() // No fault is configured.
 	}
 	fault := LogFault(text)
-	failure, late := fault.parse()
+	failure, delay := fault.parse()
 	if fault == LogUnsynced {
 		_ = do()
 	}
 	if failure != nil {
 		return &fs.PathError{Op: "write", Path: "log of " + node, Err: failure}
 	}
-	for until := time.Now().Add(late); time.Now().Before(until); time.Sleep(pollInterval) {
+	for until := time.Now().Add(delay); time.Now().Before(until); time.Sleep(pollInterval) {
 		if _, err := os.Lstat(f.logFile(node)); err != nil {
 			break
 		}

@@ -30,8 +30,8 @@ func ParseURL(address string) (*url.URL, error) {
 
 func origin(u *url.URL) string { return u.Scheme + "://" + u.Host }
 
-// IsLoopback reports whether a host, or host:port, is localhost or a loopback address. It asks no
-// name server.
+// IsLoopback reports whether a host, or host:port, is localhost or a loopback address. It does no
+// DNS lookup.
 func IsLoopback(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
@@ -43,8 +43,8 @@ func IsLoopback(address string) bool {
 	return strings.EqualFold(host, "localhost")
 }
 
-// IsConfidential reports whether the network cannot read a request to the URL: it uses https, or
-// http on loopback.
+// IsConfidential reports whether a request to the URL is safe from eavesdropping: the URL uses
+// https, or http on loopback.
 func IsConfidential(u *url.URL) bool {
 	return u.Scheme == "https" || (u.Scheme == "http" && IsLoopback(u.Hostname()))
 }

@@ -16,14 +16,15 @@ import (
 
 // Headers are the request headers in a file, which is read again when it changes. Each line is
 // "Name: value", or a comment that begins with #. If the services are on several hosts, a line
-// "[HOST]" or "[HOST:PORT]" says who gets the headers below it, so that no provider receives the
-// key for another one.
+// "[HOST]" or "[HOST:PORT]" says which host gets the headers below it, so that no provider receives
+// another provider's API key.
 type Headers struct {
 	byOrigin *reload.Value[map[string]http.Header]
 }
 
 // OpenHeaders reads the headers for the services at these URLs. It returns nil if path is empty.
-// The flag names the file in messages, which never quote its content. log may be nil.
+// Messages name the file by the command-line flag in the argument flag, and never quote the file's
+// content. log may be nil.
 func OpenHeaders(flag, path string, addresses []string, log *slog.Logger) (*Headers, error) {
 	if path == "" {
 		return nil, nil

@@ -17,8 +17,8 @@ const (
 	BriefPause = time.Second
 	// maxBackoff limits the pause after rate limits without Retry-After.
 	maxBackoff = time.Minute
-	// maxRetryAfter limits Retry-After, so that a wrong value or a quota that was raised needs no
-	// restart.
+	// maxRetryAfter limits Retry-After, so that the node recovers without a restart if the value
+	// was wrong or the quota has been raised since.
 	maxRetryAfter = 10 * time.Minute
 )
 
@@ -88,7 +88,7 @@ func RetryAfter(header http.Header) time.Duration {
 	if err != nil {
 		return 0
 	}
-	// The date is by the service's clock, which can differ from ours.
+	// The date comes from the service's clock, which can differ from ours.
 	now, err := http.ParseTime(header.Get("Date"))
 	if err != nil {
 		now = time.Now().Truncate(time.Second)

@@ -47,14 +47,15 @@ func (t sameServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	return nil, &RedirectError{To: origin(r.URL)}
 }
 
-// WrappedRoundTripper lets client-go reach the connections.
+// WrappedRoundTripper lets client-go unwrap the transport, as it does to close idle connections.
 func (t sameServer) WrappedRoundTripper() http.RoundTripper { return t.next }
 
 var defaultPorts = map[string]string{"http": "80", "https": "443"}
 
 func portOf(u *url.URL) string { return cmp.Or(u.Port(), defaultPorts[u.Scheme]) }
 
-// staysAtServer allows only one change of scheme or port: the usual upgrade to TLS.
+// staysAtServer reports whether a redirect keeps the host, scheme and port. The only change that it
+// allows is the usual upgrade from http on port 80 to https on port 443.
 func staysAtServer(from, to *url.URL) bool {
 	same := from.Scheme == to.Scheme && portOf(from) == portOf(to)
 	upgrade := from.Scheme == "http" && portOf(from) == "80" && to.Scheme == "https" && portOf(to) == "443"

@@ -14,17 +14,18 @@ import (
 // maxRefusal is how many bytes of a refusal are read.
 const maxRefusal = 1 << 20
 
-// Refusal is the answer of a service, or of a proxy before it, that did not carry out a request.
+// Refusal is the answer of a service, or of a proxy in front of it, that did not carry out a
+// request.
 type Refusal struct {
 	// Status is the HTTP status. It is 200 if only the body reports the refusal.
 	Status int
 	// Reason is the service's own text: one short line without credentials. It can be empty.
 	Reason      string
 	RateLimited bool
-	// Pause is how long the service gets no request after this refusal.
+	// Pause is how long no request is sent to the service after this refusal.
 	Pause time.Duration
-	// Unsent means that the request was held back during that pause, so the refusal is that of an
-	// earlier request.
+	// Unsent means that the request was not sent because of such a pause. The other fields then
+	// describe the earlier refusal that began the pause.
 	Unsent bool
 
 	proxyNote string

@@ -11,11 +11,12 @@ import (
 )
 
 const (
-	// pieceLength is how many consecutive bytes of a secret are recognized on their own. Services
-	// shorten and escape what they repeat, so looking for whole secrets is not enough.
+	// pieceLength is the length in bytes of the shortest fragment of a longer secret that is
+	// redacted. Services truncate and escape the values that they echo, so looking for whole
+	// secrets is not enough.
 	pieceLength = 8
-	// minPart is the length of the shortest path segment or query value that counts as a secret. It
-	// spares "v3" and "eth".
+	// minPart is the length of the shortest path segment or query value that counts as a secret.
+	// Shorter parts, such as "v3" and "eth", stay readable.
 	minPart = 4
 	// maxQuote limits a quoted text in bytes, because it goes into logs and the replicated state.
 	maxQuote = 400
@@ -82,14 +83,14 @@ func (s Secrets) Quote(text string) string {
 	return strings.ToValidUTF8(text, "")
 }
 
-// Hide removes the secrets from an error's text, and the URL that net/http adds. It returns nil for
-// nil.
+// Hide removes the secrets from an error's text. It also removes the URL that net/http adds. It
+// returns nil for nil.
 func (s Secrets) Hide(err error) error {
 	if withURL, ok := errors.AsType[*url.Error](err); ok {
 		err = withURL.Err
 	}
-	// A refusal has no secrets left. A network error names only addresses, which may resemble a
-	// user name or a path.
+	// A refusal is already redacted. A network error contains only addresses, and redacting it
+	// would garble an address that resembles a user name or a path.
 	if err == nil || errors.As(err, new(*Refusal)) || errors.As(err, new(*net.OpError)) {
 		return err
 	}

@@ -2,7 +2,7 @@
 // beacon nodes. For every call:
 //
 //   - The credentials in the URL and in a file of headers are sent only to the service that they
-//     were given for. A request that has any follows no redirect to another server; see
+//     were given for. A request with credentials follows no redirect to another server; see
 //     [SameServer].
 //   - An error has the service's own reason, and names the proxy if there was one. It never
 //     contains a credential, even if the service repeats it.
@@ -31,7 +31,8 @@ import (
 type Services struct {
 	// Headers may be nil.
 	Headers *Headers
-	// FirstPause follows the first rate limit that has no Retry-After. 0 means one second.
+	// FirstPause is the length of the pause after the first rate limit that has no Retry-After. 0
+	// means one second.
 	FirstPause time.Duration
 
 	byURL sync.Map

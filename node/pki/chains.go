@@ -9,8 +9,8 @@ import (
 )
 
 // Unsuitable returns an error if a certificate authority forbids a use that the port needs. [Open]
-// accepts such files, because a cluster can have worked with them: a single node, for example,
-// connects to no other.
+// accepts such files, because a cluster may have worked with them so far. A single node, for
+// example, never connects to another node.
 func (s *Source) Unsuitable() error { return s.current.Load().unsuitable }
 
 // checkChainUsage checks the extended key usages of the certificate authorities, which limit all
@@ -42,12 +42,13 @@ func forbiddenUse(path string, use x509.ExtKeyUsage) error {
 		ErrFiles, path, useNames[use])
 }
 
-// Covers looks for a certificate authority of other whose certificates s would accept too. It
-// returns that one, and the authority of s that is the same or has issued it, directly or through
-// any certificates in the files of both. Both are nil if there is none.
+// Covers looks for a certificate authority of other whose certificates s would accept too, and
+// returns it as covered. The result by is the authority of s that equals covered or has issued it,
+// either directly or through any certificates in the files of s and other. Both results are nil if
+// there is no such authority.
 //
-// Validity, usages and path lengths do not count, because a certificate authority can have a second
-// certificate without them.
+// Covers ignores validity periods, usages and path lengths, because a certificate authority can
+// have a second certificate without those restrictions.
 func (s *Source) Covers(other *Source) (covered, by *x509.Certificate) {
 	mine := s.current.Load()
 	theirs := other.current.Load()
@@ -66,7 +67,7 @@ func (s *Source) Covers(other *Source) (covered, by *x509.Certificate) {
 // as one certificate authority, which was renewed or cross-signed.
 func withIssuers(c *x509.Certificate, known []*x509.Certificate) []*x509.Certificate {
 	found := []*x509.Certificate{c}
-	for i := 0; i < len(found); i++ { // The list grows meanwhile.
+	for i := 0; i < len(found); i++ { // The loop appends to found.
 		for _, candidate := range known {
 			if slices.ContainsFunc(found, candidate.Equal) {
 				continue

@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// The warnings about a certificate begin in the last sixth of its lifetime, but no earlier than
-// warnBefore its end. Programs renew a certificate when a third is left, so a warning means that
-// its renewal has failed.
+// The warnings about a certificate begin in the last sixth of its lifetime, but at most warnBefore
+// ahead of its expiry. Programs renew a certificate when a third of its lifetime is left, so a
+// warning means that the renewal has failed.
 const (
-	warnShare  = 6
-	warnBefore = 60 * 24 * time.Hour
+	warnDivisor = 6
+	warnBefore  = 60 * 24 * time.Hour
 )
 
 // check returns an error if the certificate is unsuitable for its port. It ignores expiry.
@@ -87,10 +87,10 @@ func (m *Material) verifyChain(now time.Time, use x509.ExtKeyUsage) error {
 // These codes describe the state of a port's certificates.
 const (
 	codeValid       = "valid"
-	codeSoon        = "expires-soon"
+	codeExpiresSoon = "expires-soon"
 	codeNotReplaced = "not-replaced"
 	codeExpired     = "expired"
-	codeEarly       = "not-valid-yet"
+	codeNotValidYet = "not-valid-yet"
 )
 
 // validity returns the state of the certificates at this time.
@@ -122,8 +122,8 @@ func (m *Material) validity(cfg Config, now time.Time) (code, detail string) {
 		until = earlier(until, last)
 	}
 	lifetime := m.chain[0].NotAfter.Sub(m.chain[0].NotBefore)
-	if left := until.Sub(now); left < min(warnBefore, lifetime/warnShare) {
-		return codeSoon, fmt.Sprintf("%s or its certificate authority expires in %s, at %s",
+	if left := until.Sub(now); left < min(warnBefore, lifetime/warnDivisor) {
+		return codeExpiresSoon, fmt.Sprintf("%s or its certificate authority expires in %s, at %s",
 			cfg.Cert, durationText(left), formatTime(until))
 	}
 	return codeValid, "valid until " + formatTime(until)
@@ -132,7 +132,8 @@ func (m *Material) validity(cfg Config, now time.Time) (code, detail string) {
 func checkValidAt(c *x509.Certificate, path string, now time.Time) (code, detail string) {
 	switch {
 	case now.Before(c.NotBefore):
-		return codeEarly, fmt.Sprintf("%s (%s) is not valid before %s, this machine's clock says %s: check the clock",
+		return codeNotValidYet, fmt.Sprintf(
+			"%s (%s) is not valid before %s, this machine's clock says %s: check the clock",
 			path, c.Subject, formatTime(c.NotBefore), formatTime(now))
 	case now.After(c.NotAfter):
 		return codeExpired, fmt.Sprintf("%s (%s) expired at %s, this machine's clock says %s. Renew it: "+

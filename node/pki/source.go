@@ -155,7 +155,8 @@ func (s *Source) replace(now time.Time) {
 	s.seen = s.cfg.observe()
 	m, err := s.cfg.load(now)
 	if err == nil && s.Unsuitable() == nil {
-		// Unsuitable files may only be renewed; they never replace suitable ones.
+		// Unsuitable files may replace other unsuitable files, as in a renewal, but never suitable
+		// files.
 		err = m.unsuitable
 	}
 	if err == nil {
@@ -178,7 +179,7 @@ func (s *Source) replace(now time.Time) {
 
 // checkValidity returns an error if an invalid certificate would replace a valid one.
 func (s *Source) checkValidity(m *Material, now time.Time) error {
-	usable := func(code string) bool { return code == codeValid || code == codeSoon }
+	usable := func(code string) bool { return code == codeValid || code == codeExpiresSoon }
 	code, detail := m.validity(s.cfg, now)
 	if old, _ := s.current.Load().validity(s.cfg, now); usable(code) || !usable(old) {
 		return nil
@@ -193,7 +194,7 @@ func (s *Source) state() (code, detail string) {
 	s.mu.Lock()
 	failure := s.failure
 	s.mu.Unlock()
-	if failure != nil && code != codeExpired && code != codeEarly {
+	if failure != nil && code != codeExpired && code != codeNotValidYet {
 		return codeNotReplaced, fmt.Sprintf("new files are invalid, the previous ones stay in use: %v", failure)
 	}
 	return code, detail
@@ -203,7 +204,7 @@ func (s *Source) state() (code, detail string) {
 // mentions that, but ok is not affected.
 func (s *Source) State() (detail string, ok bool) {
 	code, detail := s.state()
-	return code + ": " + detail, code != codeExpired && code != codeEarly
+	return code + ": " + detail, code != codeExpired && code != codeNotValidYet
 }
 
 // Port returns the port's name.
@@ -213,7 +214,7 @@ func (s *Source) Port() string { return s.cfg.Port }
 func (s *Source) logState() {
 	code, detail := s.state()
 	repeat := problemLogInterval
-	if code == codeSoon {
+	if code == codeExpiresSoon {
 		repeat = expiryLogInterval
 	}
 	now := s.cfg.Now()
@@ -228,7 +229,7 @@ func (s *Source) logState() {
 	s.mu.Unlock()
 	switch {
 	case !due:
-	case code == codeExpired || code == codeEarly:
+	case code == codeExpired || code == codeNotValidYet:
 		s.cfg.Logger.Error("certificates are not valid", "port", s.cfg.Port, "state", code, "reason", detail)
 	case code != codeValid:
 		s.cfg.Logger.Warn("certificates need attention", "port", s.cfg.Port, "state", code, "reason", detail)

@@ -1,8 +1,8 @@
-// Package redial connects to a name although DNS is slow or does not answer. A lookup outlives the
-// attempt that began it and serves the next one, and a name that was reached before needs none.
-// Without that, the nodes could not elect a leader during an outage of DNS, and one dead name
-// server would defeat every short timeout. An outdated address is harmless, because TLS verifies
-// the name.
+// Package redial connects to a host name even if DNS is slow or does not answer. A lookup continues
+// after the dial attempt that began it has ended, and its result serves the next attempt. If the
+// name was resolved before, the dialer falls back to the last known addresses. Without that, the
+// nodes could not elect a leader during an outage of DNS, and one dead name server would defeat
+// every short timeout. An outdated address is harmless, because TLS verifies the name.
 package redial
 
 import (
@@ -24,7 +24,8 @@ const (
 	// lookupTimeout bounds a lookup that continues in the background. It allows for a dead name
 	// server and several search domains.
 	lookupTimeout = time.Minute
-	// nextAddressAfter is how long one address of a name is tried alone (RFC 8305).
+	// nextAddressAfter is how long to wait for one address before trying the next in parallel (RFC
+	// 8305).
 	nextAddressAfter = 250 * time.Millisecond
 )
 
@@ -50,7 +51,7 @@ type hostState struct {
 	reached   netip.Addr
 	// failure is the error of the last lookup.
 	failure error
-	// running is nil between two lookups.
+	// running is the lookup in progress, or nil.
 	running *lookup
 }
 
@@ -66,8 +67,8 @@ func New(d net.Dialer) *Dialer { return &Dialer{dialer: d, hosts: make(map[strin
 // addresses. It does not fall back to them if DNS answers that the host does not exist.
 func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	name, port, err := net.SplitHostPort(address)
-	_, notLiteral := netip.ParseAddr(name)
-	if err != nil || name == "" || notLiteral == nil {
+	_, parseErr := netip.ParseAddr(name)
+	if err != nil || name == "" || parseErr == nil {
 		return d.dialer.DialContext(ctx, network, address)
 	}
 	if d.dialer.Timeout > 0 {
@@ -90,12 +91,12 @@ func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.
 
 // addressesOf returns at least one address, beginning with the one that was last reached.
 func (d *Dialer) addressesOf(ctx context.Context, name string) ([]netip.Addr, error) {
-	l, patienceEnded := d.startLookup(name) //nolint:contextcheck // The lookup outlives the attempt.
+	l, fallbackDue := d.startLookup(name) //nolint:contextcheck // The lookup outlives the attempt.
 	finished := false
 	select {
 	case <-l.done:
 		finished = true
-	case <-patienceEnded:
+	case <-fallbackDue:
 	case <-ctx.Done():
 	}
 	d.mu.Lock()
@@ -114,7 +115,7 @@ func (d *Dialer) addressesOf(ctx context.Context, name string) ([]netip.Addr, er
 
 // startLookup starts a DNS lookup of the name, unless one is already running. The channel is nil if
 // there is no address to fall back to.
-func (d *Dialer) startLookup(name string) (_ *lookup, patienceEnded <-chan time.Time) {
+func (d *Dialer) startLookup(name string) (_ *lookup, fallbackDue <-chan time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	h := cmp.Or(d.hosts[name], &hostState{})
@@ -129,8 +130,8 @@ func (d *Dialer) startLookup(name string) (_ *lookup, patienceEnded <-chan time.
 	return h.running, time.After(lookupWait - time.Since(h.running.began))
 }
 
-// resolve queries DNS. Only an answer changes the host's addresses, and so does the answer that
-// there are none.
+// resolve queries DNS. It replaces the host's addresses only if DNS answers, which includes the
+// answer that the name does not exist. After other failures, the last known addresses stay.
 func (d *Dialer) resolve(name string, h *hostState) {
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
@@ -176,7 +177,7 @@ func (d *Dialer) connect(ctx context.Context, network string, addresses []netip.
 		select {
 		case a := <-ended:
 			running--
-			result = better(result, a)
+			result = betterAttempt(result, a)
 		case <-nextIsDue:
 		}
 		if result.conn != nil {
@@ -187,9 +188,10 @@ func (d *Dialer) connect(ctx context.Context, network string, addresses []netip.
 	return result
 }
 
-// better closes the later of two connections. An address of a family that the dialer cannot use
-// says least about the host.
-func better(earlier, later attempt) attempt {
+// betterAttempt returns the attempt to keep. If both have connected, it closes the later
+// connection. If both have failed, it keeps the earlier error, unless that error says only that the
+// dialer cannot use the address family.
+func betterAttempt(earlier, later attempt) attempt {
 	_, unusable := errors.AsType[*net.AddrError](earlier.err)
 	switch {
 	case earlier.conn != nil && later.conn != nil:

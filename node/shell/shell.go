@@ -1,7 +1,8 @@
 // Package shell quotes words for the commands that people paste into a POSIX shell.
 //
-// The shell reads every result as the original text, so the text may be a name that a caller has
-// chosen. The functions differ only in the punctuation that they leave without quotes.
+// The shell parses every result back into the original text, so it is safe to pass untrusted text,
+// such as a name that a caller has chosen. The functions differ only in the punctuation that they
+// leave without quotes.
 package shell
 
 import (

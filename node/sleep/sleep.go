@@ -16,13 +16,14 @@ func For(ctx context.Context, d time.Duration) error {
 	return ctx.Err()
 }
 
-// UnlessCalled waits until the duration d has passed, the context ends, or the given channel is
-// signaled. The channel may be nil. It reports whether the whole duration has passed.
-func UnlessCalled(ctx context.Context, d time.Duration, called <-chan struct{}) (byTime bool) {
+// UnlessCalled is a sleep that another goroutine can wake. It waits until the duration d has
+// passed, the context ends, or the given channel is signaled. The channel may be nil. It reports
+// whether the whole duration has passed.
+func UnlessCalled(ctx context.Context, d time.Duration, wake <-chan struct{}) (elapsed bool) {
 	select {
 	case <-time.After(d):
 		return true
-	case <-called:
+	case <-wake:
 	case <-ctx.Done():
 	}
 	return false

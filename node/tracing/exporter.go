@@ -34,14 +34,14 @@ func newExporter(ctx context.Context, s *settings, log *slog.Logger) (*exporter,
 	transport, err := reload.NewTransport(
 		"OTEL_EXPORTER_OTLP_CERTIFICATE",
 		log, func(files *reload.Files) (_ reload.Transport, err error) {
-			secure := &tls.Config{MinVersion: tls.VersionTLS13}
+			tlsConfig := &tls.Config{MinVersion: tls.VersionTLS13}
 			files.Add(s.caFile)
 			if s.caFile != "" {
-				secure.RootCAs, err = textfile.ReadAuthorities(s.caFile)
+				tlsConfig.RootCAs, err = textfile.ReadAuthorities(s.caFile)
 			}
 			return &http.Transport{
 				Proxy:           http.ProxyFromEnvironment,
-				TLSClientConfig: secure,
+				TLSClientConfig: tlsConfig,
 				IdleConnTimeout: time.Minute,
 			}, err
 		})

@@ -33,13 +33,13 @@ const (
 func readSettings(endpoint string, env func(string) string) (*settings, error) {
 	// OTEL_EXPORTER_OTLP_TRACES_NAME takes precedence over the general variable
 	// OTEL_EXPORTER_OTLP_NAME.
-	of := func(name string) string {
+	otlpVariable := func(name string) string {
 		if v := env("OTEL_EXPORTER_OTLP_TRACES_" + name); v != "" {
 			return v
 		}
 		return env("OTEL_EXPORTER_OTLP_" + name)
 	}
-	s := &settings{timeout: defaultTimeout, caFile: of("CERTIFICATE")}
+	s := &settings{timeout: defaultTimeout, caFile: otlpVariable("CERTIFICATE")}
 	switch {
 	case strings.EqualFold(env("OTEL_SDK_DISABLED"), "true"), env("OTEL_TRACES_EXPORTER") == "none":
 		return nil, nil
@@ -58,17 +58,17 @@ func readSettings(endpoint string, env func(string) string) (*settings, error) {
 		// The error omits the URL, which may contain a password.
 		return nil, fmt.Errorf("%w: the endpoint must be an http or https URL with a host", ErrConfig)
 	}
-	if p := of("PROTOCOL"); p != "" && p != "http/protobuf" {
+	if p := otlpVariable("PROTOCOL"); p != "" && p != "http/protobuf" {
 		return nil, fmt.Errorf("%w: protocol %q: must be http/protobuf", ErrConfig, p)
 	}
-	if text := of("TIMEOUT"); text != "" {
+	if text := otlpVariable("TIMEOUT"); text != "" {
 		ms, err := strconv.ParseUint(text, 10, 31)
 		if err != nil || ms == 0 {
 			return nil, fmt.Errorf("%w: timeout %q: expected milliseconds", ErrConfig, text)
 		}
 		s.timeout = time.Duration(ms) * time.Millisecond
 	}
-	s.headers, err = parseHeaders(of("HEADERS"))
+	s.headers, err = parseHeaders(otlpVariable("HEADERS"))
 	if err != nil {
 		return nil, err
 	}

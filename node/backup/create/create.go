@@ -34,9 +34,9 @@ type Backup struct {
 
 // Prepare returns a backup of a state. The state stays in memory for as long as the backup is
 // referenced. The error wraps [node.ErrSealed] if the node is sealed.
-func (m *Creator) Prepare(view *fsm.View, now time.Time) (*Backup, error) {
+func (c *Creator) Prepare(view *fsm.View, now time.Time) (*Backup, error) {
 	id := backup.NewFileID()
-	key, err := m.KeySource.BackupKey(view, id)
+	key, err := c.KeySource.BackupKey(view, id)
 	if err != nil {
 		return nil, fmt.Errorf("key of a backup: %w", err)
 	}
@@ -46,8 +46,8 @@ func (m *Creator) Prepare(view *fsm.View, now time.Time) (*Backup, error) {
 		ClusterID:      meta.GetClusterId(),
 		History:        backup.HistoryOf(meta.GetRestore().GetId()),
 		MadeAt:         now.UTC().Truncate(time.Second),
-		Node:           m.Node,
-		Program:        m.Program,
+		Node:           c.Node,
+		Program:        c.Program,
 		Index:          meta.GetAppliedIndex(),
 		Term:           meta.GetAppliedTerm(),
 		SnapshotFormat: fsm.SnapshotFormat,
@@ -83,10 +83,10 @@ func countsOf(view *fsm.View) backup.Counts {
 	meta := view.Meta()
 	c := backup.Counts{Held: countAt(meta.GetKeyCounts(), int(fsmpb.KeyState_KEY_STATE_HELD))}
 	for _, n := range meta.GetKeyCounts() {
-		c.Keys += int64(n) //nolint:gosec // they are counted one by one
+		c.Keys += int64(n) //nolint:gosec // counts of rows fit into int64
 	}
 	for _, n := range meta.GetDepositCounts() {
-		c.Deposits += int64(n) //nolint:gosec // they are counted one by one
+		c.Deposits += int64(n) //nolint:gosec // counts of rows fit into int64
 	}
 	for range view.Allocations() {
 		c.Allocations++
@@ -104,7 +104,7 @@ func countAt(counts []uint64, i int) int64 {
 	if i >= len(counts) {
 		return 0
 	}
-	return int64(counts[i]) //nolint:gosec // they are counted one by one
+	return int64(counts[i]) //nolint:gosec // counts of rows fit into int64
 }
 
 type countingWriter struct {

@@ -42,9 +42,9 @@ func (f *File) Examine(view *fsm.View) error {
 	return err
 }
 
-// Foresee is [File.Examine], and also returns the state that a restore with these options would
-// give.
-func (f *File) Foresee(view *fsm.View, w Options) (*fsm.View, error) {
+// Foresee makes the same checks as [File.Examine]. It also returns a preview of the state that a
+// restore with these options would produce.
+func (f *File) Foresee(view *fsm.View, opts Options) (*fsm.View, error) {
 	if err := f.checkMemory(); err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func (f *File) Foresee(view *fsm.View, w Options) (*fsm.View, error) {
 	state, restored, err := view.ForeseeRestore(in, f.Manifest.ClusterID, f.Manifest.Index,
 		func(state *fsm.View) *fsmpb.FinishRestore {
 			f.removals = seal.RemovalsOf(state)
-			return f.command(view, "", w)
+			return f.command(view, "", opts)
 		})
 	if errors.Is(err, fsm.ErrNotRestorable) {
 		return nil, err
@@ -82,18 +82,18 @@ func (f *File) Foresee(view *fsm.View, w Options) (*fsm.View, error) {
 	return restored, nil
 }
 
-// levelTime is how long a new cluster may take to reach the feature level that its members support.
-// levelPoll is the time between two checks of the level.
+// levelTimeout is how long a new cluster may take to reach the feature level that its members
+// support. levelPoll is the time between two checks of the level.
 const (
-	levelTime = 10 * time.Second
-	levelPoll = 100 * time.Millisecond
+	levelTimeout = 10 * time.Second
+	levelPoll    = 100 * time.Millisecond
 )
 
 // AwaitLevel waits until the cluster has reached the feature level that the backup and the restore
 // commands need. That happens automatically within seconds if all members support the level.
 // Otherwise AwaitLevel gives up, and a later step of the restore fails.
 func (f *File) AwaitLevel(ctx context.Context, view func() *fsm.View) {
-	ctx, cancel := context.WithTimeout(ctx, levelTime)
+	ctx, cancel := context.WithTimeout(ctx, levelTimeout)
 	defer cancel()
 	tick := time.NewTicker(levelPoll)
 	defer tick.Stop()
@@ -109,11 +109,11 @@ func (f *File) AwaitLevel(ctx context.Context, view func() *fsm.View) {
 
 func (f *File) checkMemory() error {
 	limit := f.restorer.memory()
-	var now runtime.MemStats
-	runtime.ReadMemStats(&now)
-	has := now.Sys - now.HeapIdle
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	inUse := stats.Sys - stats.HeapIdle
 	need := uint64(f.Trailer.Bytes) * memoryFactor //nolint:gosec // not negative
-	if limit == 0 || has+need <= limit {
+	if limit == 0 || inUse+need <= limit {
 		return nil
 	}
 	return fmt.Errorf("%w: restoring %d MiB of state needs about %d MiB more, the limit of this process is %d MiB; "+
@@ -130,7 +130,7 @@ func memoryLimit() uint64 {
 	}
 	for _, path := range []string{"/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"} {
 		text, err := os.ReadFile(path)
-		if n, parsed := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 63); err == nil && parsed == nil {
+		if n, parseErr := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 63); err == nil && parseErr == nil {
 			limit = min(limit, n)
 		}
 	}

@@ -124,7 +124,7 @@ func TestAwaitLevel(t *testing.T) {
 		"it is there":            {1, 0, 0},
 		"of an older version":    {0, 2 * time.Second, 2 * time.Second},
 		"it comes":               {1, 3 * time.Second, 3 * time.Second},
-		"an old member stays":    {1, time.Hour, levelTime},
+		"an old member stays":    {1, time.Hour, levelTimeout},
 		"nobody here knows that": {fsm.FeatureLevel + 1, time.Hour, 0},
 	} {
 		t.Run(name, func(t *testing.T) {

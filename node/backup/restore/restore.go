@@ -111,8 +111,8 @@ func New(folder string, log *slog.Logger) *Restorer {
 type File struct {
 	Manifest backup.Manifest
 	Trailer  backup.Trailer
-	// [File.Examine] names the secrets that a restore would discard: imported keys by their public
-	// keys, and the seed by its fingerprint.
+	// [File.Examine] sets these fields to the secrets that a restore would discard: the public keys
+	// of imported keys, and the fingerprint of the seed.
 	DiscardedImports [][]byte
 	DiscardedSeed    string
 
@@ -200,14 +200,14 @@ type Options struct {
 	Replace string
 	// Force allows the restore to discard changes made after the backup.
 	Force bool
-	// KeepRemovedKEKs leaves the backup's keyring as it is, although key-encryption keys were
-	// removed since.
+	// KeepRemovedKEKs leaves the backup's keyring as it is, even if it contains key-encryption keys
+	// that were removed after the backup was made.
 	KeepRemovedKEKs bool
 }
 
 // Check returns an error if the restore would discard more than the options allow. The
 // state machine checks that again.
-func (f *File) Check(view *fsm.View, w Options) error {
+func (f *File) Check(view *fsm.View, opts Options) error {
 	ownClusterID := view.Meta().GetClusterId()
 	m := f.Manifest
 	switch {
@@ -216,15 +216,15 @@ func (f *File) Check(view *fsm.View, w Options) error {
 			ErrNewerState, m.SnapshotFormat, m.FeatureLevel, fsm.SnapshotFormat, fsm.FeatureLevel)
 	case f.Trailer.Bytes > fsm.MaxStaged:
 		return fmt.Errorf("%w: %d bytes, at most %d", ErrTooLarge, f.Trailer.Bytes, int64(fsm.MaxStaged))
-	case w.Replace != "" && w.Replace != ownClusterID:
+	case opts.Replace != "" && opts.Replace != ownClusterID:
 		return fmt.Errorf("%w: the cluster to replace is %q, this one is %s",
-			ErrOtherCluster, truncate(w.Replace), ownClusterID)
+			ErrOtherCluster, truncate(opts.Replace), ownClusterID)
 	case isEmptyState(view):
 		return nil
-	case m.ClusterID != ownClusterID && w.Replace == "":
+	case m.ClusterID != ownClusterID && opts.Replace == "":
 		return fmt.Errorf("%w: the backup is from %s, this is %s with %s",
 			ErrOtherCluster, m.ClusterID, ownClusterID, contentText(view))
-	case m.ClusterID == ownClusterID && !w.Force:
+	case m.ClusterID == ownClusterID && !opts.Force:
 		return fmt.Errorf("%w: the backup has index %d, the cluster has index %d and %s",
 			ErrOlder, m.Index, view.Meta().GetAppliedIndex(), contentText(view))
 	}
@@ -295,7 +295,7 @@ type boundedWriter struct {
 	file      *os.File
 	free      func() (uint64, error)
 	n         int64
-	nextCheck int64 // The free space is checked again when n exceeds until.
+	nextCheck int64 // The free space is checked again when n exceeds nextCheck.
 }
 
 // Write implements io.Writer.

@@ -67,7 +67,7 @@ type Requester struct {
 // Restore stages the backup and replaces the state. If the error wraps [node.ErrUnknownOutcome],
 // the state may have been replaced. After any other error the state is unchanged. Each call starts
 // a new restore.
-func (f *File) Restore(ctx context.Context, p Proposer, requester Requester, w Options) (Done, error) {
+func (f *File) Restore(ctx context.Context, p Proposer, requester Requester, opts Options) (Done, error) {
 	if !f.examined {
 		return Done{}, errNotExamined
 	}
@@ -75,14 +75,14 @@ func (f *File) Restore(ctx context.Context, p Proposer, requester Requester, w O
 	log := f.restorer.Logger.With("restore", id, "file", f.Manifest.FileID)
 	log.Warn("restoring backup",
 		"cluster", f.Manifest.ClusterID, "index", f.Manifest.Index, "madeAt", f.Manifest.MadeAt,
-		"bytes", f.Trailer.Bytes, "caller", requester.Caller.GetName(), "replaces", w.Replace, "force", w.Force)
+		"bytes", f.Trailer.Bytes, "caller", requester.Caller.GetName(), "replaces", opts.Replace, "force", opts.Force)
 	command := func() *fsmpb.Command { return &fsmpb.Command{Caller: requester.Caller, RequestId: requester.RequestID} }
 	if err := f.stage(ctx, p, command, id); err != nil {
 		log.Error("restore failed: state unchanged", "error", err)
 		f.abandon(ctx, p, command, id)
 		return Done{}, err
 	}
-	number, err := f.finish(ctx, p, command, id, w)
+	number, err := f.finish(ctx, p, command, id, opts)
 	switch {
 	case errors.Is(err, node.ErrUnknownOutcome):
 		log.Error("restore outcome unknown", "error", err)
@@ -157,12 +157,12 @@ func proposeWithRetry(ctx context.Context, p Proposer, cmd *fsmpb.Command, tries
 // finish proposes the command that replaces the state, and returns the number of the restore. It
 // continues after the caller's context has ended, so that the outcome becomes known.
 func (f *File) finish(
-	ctx context.Context, p Proposer, command func() *fsmpb.Command, id string, w Options,
+	ctx context.Context, p Proposer, command func() *fsmpb.Command, id string, opts Options,
 ) (uint64, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTimeout)
 	defer cancel()
 	cmd := command()
-	cmd.Body = fsmpb.BodyOf(f.command(p.View(), id, w))
+	cmd.Body = fsmpb.BodyOf(f.command(p.View(), id, opts))
 	before := p.View().Meta()
 	failpoint.Reach(PointAllStaged)
 	value, err := p.Propose(ctx, cmd)
@@ -177,14 +177,14 @@ func (f *File) finish(
 }
 
 // command returns the command that replaces the state of this view.
-func (f *File) command(view *fsm.View, id string, w Options) *fsmpb.FinishRestore {
+func (f *File) command(view *fsm.View, id string, opts Options) *fsmpb.FinishRestore {
 	c := &fsmpb.FinishRestore{
 		RestoreId: id, Sha256: f.Trailer.SHA256, MadeWallMs: f.Manifest.MadeAt.UnixMilli(), Index: f.Manifest.Index,
-		ClusterId: f.Manifest.ClusterID, Force: w.Force, Replaces: w.Replace,
+		ClusterId: f.Manifest.ClusterID, Force: opts.Force, Replaces: opts.Replace,
 	}
 	if view.KeepsRevocations() {
 		c.RemovedKeks = seal.RemovalsOf(view).Since(f.removals)
-		c.KeepRemovedKeks = w.KeepRemovedKEKs
+		c.KeepRemovedKeks = opts.KeepRemovedKEKs
 	}
 	return c
 }
@@ -195,7 +195,7 @@ var errStagingDropped = errors.New("the leader changed before the restore was co
 
 // await polls the state to find out whether the command that completes the restore was applied. The
 // argument before is the state's metadata at the time that command was proposed.
-func (f *File) await(ctx context.Context, p Proposer, id string, before *fsmpb.Meta, unknown error) (uint64, error) {
+func (f *File) await(ctx context.Context, p Proposer, id string, before *fsmpb.Meta, proposeErr error) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, awaitTimeout)
 	defer cancel()
 	tick := time.NewTicker(100 * time.Millisecond)
@@ -211,7 +211,7 @@ func (f *File) await(ctx context.Context, p Proposer, id string, before *fsmpb.M
 		}
 		select {
 		case <-ctx.Done():
-			return 0, fmt.Errorf("finish the restore: %w", unknown)
+			return 0, fmt.Errorf("finish the restore: %w", proposeErr)
 		case <-tick.C:
 		}
 	}

@@ -155,7 +155,7 @@ func (r roleCredentials) RetrieveWithCredContext(cc *credentials.CredContext) (c
 // whose credentials expire.
 type fileCredentials struct {
 	path, profile string
-	read          time.Time
+	readAt        time.Time
 	seen          reload.Files
 }
 
@@ -164,13 +164,13 @@ const credentialsLifetime = 5 * time.Minute
 // Retrieve implements credentials.Provider.
 func (f *fileCredentials) Retrieve() (credentials.Value, error) {
 	f.seen = reload.Files{}
-	f.read = time.Time{}
+	f.readAt = time.Time{}
 	f.seen.Add(f.path)
 	v, err := readCredentials(f.path, f.profile)
 	if err != nil {
 		return v, fmt.Errorf("%w: credentials file %s: %w", ErrDenied, f.path, err)
 	}
-	f.read = time.Now()
+	f.readAt = time.Now()
 	return v, nil
 }
 
@@ -181,7 +181,7 @@ func (f *fileCredentials) RetrieveWithCredContext(*credentials.CredContext) (cre
 
 // IsExpired implements credentials.Provider.
 func (f *fileCredentials) IsExpired() bool {
-	return time.Since(f.read) > credentialsLifetime || f.seen.Changed()
+	return time.Since(f.readAt) > credentialsLifetime || f.seen.Changed()
 }
 
 // String implements Store.
@@ -205,9 +205,9 @@ func (b *Bucket) Put(ctx context.Context, name string, content io.WriterTo) erro
 	})
 	// Unblock the writer in case the upload has failed.
 	_ = in.CloseWithError(context.Canceled)
-	if failed := <-written; failed != nil && !errors.Is(failed, context.Canceled) {
+	if writeErr := <-written; writeErr != nil && !errors.Is(writeErr, context.Canceled) {
 		// An error of the writer is the cause of the upload's error, so it takes precedence.
-		return failed
+		return writeErr
 	}
 	return bucketError(err)
 }

@@ -21,16 +21,16 @@ func readCredentials(path, profile string) (credentials.Value, error) {
 		return credentials.Value{}, err
 	}
 	defer clear(text)
-	decoded, invalid := textfile.Document(text)
+	decoded, decodeErr := textfile.Document(text)
 	defer clear(decoded)
 	// If decoding fails, parse the raw bytes, because perhaps only a comment is in a legacy code
 	// page.
-	if invalid == nil {
+	if decodeErr == nil {
 		text = decoded
 	}
 	file, err := ini.Load(text)
 	if err != nil {
-		return credentials.Value{}, cmp.Or(invalid, errors.New("invalid line: expected [PROFILE] or NAME = VALUE"))
+		return credentials.Value{}, cmp.Or(decodeErr, errors.New("invalid line: expected [PROFILE] or NAME = VALUE"))
 	}
 	profile = cmp.Or(profile, os.Getenv("AWS_PROFILE"), "default")
 	section, err := file.GetSection(profile)
@@ -38,7 +38,7 @@ func readCredentials(path, profile string) (credentials.Value, error) {
 		section, err = file.GetSection("profile " + profile)
 	}
 	if err != nil {
-		return credentials.Value{}, cmp.Or(invalid, fmt.Errorf("section [%s] does not exist", profile))
+		return credentials.Value{}, cmp.Or(decodeErr, fmt.Errorf("section [%s] does not exist", profile))
 	}
 	value := credentials.Value{
 		AccessKeyID:     section.Key("aws_access_key_id").String(),

@@ -95,8 +95,8 @@ type Status struct {
 	Next time.Time
 	// Last is the newest backup. Its name is empty if no backup is known.
 	Last Entry
-	// Ahead names a backup which shows that the data folders were rolled back. No backup is deleted
-	// while there is one.
+	// Ahead names a backup whose state is newer than the cluster's, which shows that the data
+	// folders were rolled back. No backup is deleted while Ahead is set.
 	Ahead string
 	// Failures counts consecutive failed attempts. Code and Detail say why the last attempt failed.
 	Failures     int
@@ -161,10 +161,10 @@ func (s *Schedule) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case o := <-s.sessions:
-			working, cancel := context.WithCancel(o.ctx)
+		case session := <-s.sessions:
+			working, cancel := context.WithCancel(session.ctx)
 			stop := context.AfterFunc(ctx, cancel)
-			s.runSession(working, o.view) //nolint:contextcheck // ends with the session and with ctx
+			s.runSession(working, session.view) //nolint:contextcheck // ends with the session and with ctx
 			stop()
 			cancel()
 			s.metrics.empty.Set(0)
@@ -353,24 +353,25 @@ func (s *Schedule) updateStatus(change func(*Status)) {
 	change(&s.status)
 }
 
-// sessionStart is what a leader knew when its session began. It had applied everything that was
-// committed until then.
+// sessionStart is what a leader knew when its session began. At that time it had applied every
+// committed entry.
 type sessionStart struct {
 	at    time.Time
 	index uint64
 }
 
-// checkRollback looks among the backups of the cluster's own history for one that was made before
-// this session, but has a later state. Then the data folders were rolled back, as by volume
-// snapshots, and the cluster has forgotten what it signed.
+// checkRollback searches the backups of the cluster's own lineage for one that was made before this
+// leadership session, but has a higher Raft index than the session began with. Such a backup means
+// that the data folders were rolled back, for example to volume snapshots, and that the cluster has
+// forgotten what it signed.
 //
-// The index soon passes the backup's, which repairs nothing. So the finding lasts until a restore
-// begins another history, or the file is removed.
+// The cluster's index soon passes the backup's index, but that does not bring the lost records
+// back. So the finding stays until a restore begins another lineage, or the backup file is removed.
 func (s *Schedule) checkRollback(own []Entry, start sessionStart) {
 	known := s.Status().Ahead
 	i := slices.IndexFunc(own, func(e Entry) bool {
-		// Names have whole seconds. A later leader's backup must not count, although this one may
-		// not know of its successor yet.
+		// This node may have been replaced without knowing it yet, and its successor's backups must
+		// not count. The extra second is needed because the time in a name is truncated to seconds.
 		earlier := e.MadeAt.Add(time.Second).Before(start.at)
 		return e.Name == known || (earlier && backup.IndexOf(e.Name) > start.index)
 	})

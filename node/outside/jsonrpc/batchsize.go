@@ -24,12 +24,13 @@ type batchSize struct {
 	mu         sync.Mutex
 	limit      int
 	limitUntil time.Time
-	// pauses counts the rate limits since a request of at least suspect calls was answered.
+	// suspect is the batch size that may be causing rate limits. pauses counts the rate limits
+	// since the service last answered a batch of at least that size.
 	pauses, suspect int
 }
 
-// size returns the size to try. An outdated limit grows by doubling, so that one refusal finds it
-// again if it still holds.
+// size returns the size to try. When the limit expires, it is doubled. If the service still has the
+// old limit, a single refusal then halves the size back to it.
 func (b *batchSize) size() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -53,8 +54,9 @@ func (b *batchSize) keepSize(size int, life time.Duration) {
 	b.limitUntil = time.Now().Add(life)
 }
 
-// noteRateLimited reports whether a request may exceed a limit of calls per second on its own, so
-// that no pause would help.
+// noteRateLimited records that a request with count calls hit a rate limit. It reports whether that
+// request alone may exceed the allowed calls per second, in which case only a smaller batch helps,
+// and a pause does not.
 func (b *batchSize) noteRateLimited(count int) (tooLarge bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

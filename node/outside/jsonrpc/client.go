@@ -29,7 +29,7 @@ type Client struct {
 }
 
 // Batch makes the calls, and stores each result or error in its element. If Batch returns nil, the
-// service has answered every call. A rate limit is never a call's answer.
+// service has answered every call. A rate limit error does not count as an answer to a call.
 //
 // The calls can be spread over several requests, which are sent in order, one at a time. A refused
 // request is repeated in halves, down to single calls without a batch. So all calls must be safe to

@@ -45,8 +45,8 @@ func (e *callError) Error() string { return cmp.Or(e.Message, fmt.Sprint("JSON-R
 func (e *callError) ErrorCode() int { return e.Code }
 
 // codeResponseTooLarge is geth's error for the calls that it leaves out once a batch's response has
-// reached its limit. Other services reject a transaction with this code, so it is the answer of a
-// call that was sent alone.
+// reached its limit. Other services use the same code to reject a transaction. So for a call that
+// was sent alone, the code counts as that call's own error.
 const codeResponseTooLarge = -32003
 
 // request sends one HTTP request. Without asBatch, there must be exactly one call.
@@ -100,7 +100,7 @@ func (c *Client) decode(a outside.Answer) ([]response, error) {
 // storeResponses gives each call its response. It returns a refusal if a call got none, or got an
 // error that is about the request rather than the call.
 func storeResponses(responses []response, unanswered map[string]*rpc.BatchElem, secrets outside.Secrets) error {
-	var firstError, ofRequest *outside.Refusal
+	var firstError, requestRefusal *outside.Refusal
 	several := len(unanswered) > 1
 	for _, r := range responses {
 		if r.Error != nil {
@@ -109,7 +109,7 @@ func storeResponses(responses []response, unanswered map[string]*rpc.BatchElem, 
 			firstError = cmp.Or(firstError, refusal)
 			leftOut := several && r.Error.Code == codeResponseTooLarge
 			if refusal.RateLimited || blamesBatch(refusal.Reason) || leftOut {
-				ofRequest = refusal
+				requestRefusal = refusal
 			}
 		}
 		call := unanswered[string(r.ID)]
@@ -124,10 +124,10 @@ func storeResponses(responses []response, unanswered map[string]*rpc.BatchElem, 
 			call.Error = secrets.Hide(json.Unmarshal(r.Result, call.Result))
 		}
 	}
-	if ofRequest == nil && len(unanswered) == 0 {
+	if requestRefusal == nil && len(unanswered) == 0 {
 		return nil
 	}
-	return cmp.Or(ofRequest, firstError, refusalFor("the response leaves a call unanswered", 0))
+	return cmp.Or(requestRefusal, firstError, refusalFor("the response leaves a call unanswered", 0))
 }
 
 func refusalFor(reason string, code int) *outside.Refusal {
