@@ -106,8 +106,9 @@ func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	own := []httpserver.Route{httpserver.NewRoute(http.MethodGet,
-		"/openapi.yaml", httpserver.Public, httpserver.WithoutState, serveOpenAPI)}
+	own := []httpserver.Route{
+		httpserver.NewRoute(http.MethodGet, "/openapi.yaml", httpserver.Public, httpserver.WithoutState, serveOpenAPI),
+	}
 	page := page.New(page.Config{
 		Overview:      overview,
 		Events:        events,

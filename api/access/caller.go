@@ -129,8 +129,14 @@ func (c Caller) Sees(namespace, pod string) bool {
 // a pod that belongs to no pool yet. A caller that is limited to pools must have access to every
 // pool that the pod belongs to.
 func (c Caller) mayActForPod(namespace, pod string) bool {
-	return c.allowsPodName(namespace, pod) && (len(c.Pools) == 0 || c.Pod != nil ||
-		!slices.ContainsFunc(c.state().PoolsOfPod(namespace, pod), func(pool string) bool { return !c.InPool(pool) }))
+	if !c.allowsPodName(namespace, pod) {
+		return false
+	}
+	if len(c.Pools) == 0 || c.Pod != nil {
+		return true
+	}
+	forbidden := func(pool string) bool { return !c.InPool(pool) }
+	return !slices.ContainsFunc(c.state().PoolsOfPod(namespace, pod), forbidden)
 }
 
 // SeesInPool reports whether the caller's limits allow both the pod and the pool.

@@ -24,8 +24,8 @@ func NewToken() (token, sha256hex string) {
 
 // TokenFile returns the text of a token file with one token.
 func TokenFile(name string, role Role, sha256hex string) ([]byte, error) {
-	text, err := json.MarshalIndent(tokenFile{Tokens: []tokenEntry{{Name: name, Role: role, SHA256: sha256hex}}},
-		"", "  ")
+	file := tokenFile{Tokens: []tokenEntry{{Name: name, Role: role, SHA256: sha256hex}}}
+	text, err := json.MarshalIndent(file, "", "  ")
 	if err != nil {
 		return nil, fmt.Errorf("encode token file: %w", err)
 	}

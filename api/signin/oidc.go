@@ -130,8 +130,8 @@ func (s *Service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	var a attempt
 	query := c.Request().URL.Query()
-	if !s.cookies.Read(c.Request(), attemptCookie, &a) || time.Now().After(a.Expires) ||
-		subtle.ConstantTimeCompare([]byte(a.State), []byte(query.Get("state"))) != 1 {
+	hasAttempt := s.cookies.Read(c.Request(), attemptCookie, &a) && !time.Now().After(a.Expires)
+	if !hasAttempt || subtle.ConstantTimeCompare([]byte(a.State), []byte(query.Get("state"))) != 1 {
 		return s.redirectFailed(c, a, "oidc-failed",
 			errors.New("the sign-in expired, or did not begin in this browser at the host of --oidc-redirect-url")), nil
 	}

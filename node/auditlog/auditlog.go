@@ -235,8 +235,8 @@ func gapAfter(view *fsm.View, last, anchor audit.Head) *audit.Gap {
 	if a := view.AuditBy(last.Seq); a != nil {
 		current = audit.Head{Seq: last.Seq, Hash: a.GetHash()}
 	}
-	if current.Seq == last.Seq && len(current.Hash) > 0 && len(last.Hash) > 0 &&
-		current.Hash.String() != last.Hash.String() {
+	hasBothHashes := current.Seq == last.Seq && len(current.Hash) > 0 && len(last.Hash) > 0
+	if hasBothHashes && current.Hash.String() != last.Hash.String() {
 		return &audit.Gap{
 			First: anchor.Seq + 1, Last: anchor.Seq, Anchor: anchor.Hash,
 			Reason: fmt.Sprintf("history replaced: record %d was %s and is now %s; all available records follow",

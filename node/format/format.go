@@ -35,8 +35,8 @@ func Gwei(wei *big.Int) string { return Decimal(wei, GweiDigits) }
 // Decimal formats n divided by 10^places, exactly and without trailing zeros. places must be
 // positive.
 func Decimal(n *big.Int, places int) string {
-	return strings.TrimSuffix(strings.TrimRight(new(big.Rat).SetFrac(n, powerOfTen(places)).FloatString(places), "0"),
-		".")
+	text := new(big.Rat).SetFrac(n, powerOfTen(places)).FloatString(places)
+	return strings.TrimSuffix(strings.TrimRight(text, "0"), ".")
 }
 
 // Hundredths formats n divided by 10^places with two decimals. It rounds down unless roundUp is

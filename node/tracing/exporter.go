@@ -31,20 +31,19 @@ type exporter struct {
 }
 
 func newExporter(ctx context.Context, s *settings, log *slog.Logger) (*exporter, error) {
-	transport, err := reload.NewTransport(
-		"OTEL_EXPORTER_OTLP_CERTIFICATE",
-		log, func(files *reload.Files) (_ reload.Transport, err error) {
-			tlsConfig := &tls.Config{MinVersion: tls.VersionTLS13}
-			files.Add(s.caFile)
-			if s.caFile != "" {
-				tlsConfig.RootCAs, err = textfile.ReadAuthorities(s.caFile)
-			}
-			return &http.Transport{
-				Proxy:           http.ProxyFromEnvironment,
-				TLSClientConfig: tlsConfig,
-				IdleConnTimeout: time.Minute,
-			}, err
-		})
+	load := func(files *reload.Files) (_ reload.Transport, err error) {
+		tlsConfig := &tls.Config{MinVersion: tls.VersionTLS13}
+		files.Add(s.caFile)
+		if s.caFile != "" {
+			tlsConfig.RootCAs, err = textfile.ReadAuthorities(s.caFile)
+		}
+		return &http.Transport{
+			Proxy:           http.ProxyFromEnvironment,
+			TLSClientConfig: tlsConfig,
+			IdleConnTimeout: time.Minute,
+		}, err
+	}
+	transport, err := reload.NewTransport("OTEL_EXPORTER_OTLP_CERTIFICATE", log, load)
 	if err != nil {
 		return nil, fmt.Errorf("%w: OTEL_EXPORTER_OTLP_CERTIFICATE: %w", ErrConfig, err)
 	}

@@ -80,11 +80,11 @@ func NewBucket(cfg BucketConfig) (*Bucket, error) {
 	if cfg.PathStyle {
 		lookup = minio.BucketLookupPath
 	}
-	transport, err := reload.NewTransport(
-		"--backup-s3-ca-file", cfg.Logger, func(files *reload.Files) (reload.Transport, error) {
-			files.Add(cfg.CAFile)
-			return cfg.transport(secure)
-		})
+	load := func(files *reload.Files) (reload.Transport, error) {
+		files.Add(cfg.CAFile)
+		return cfg.transport(secure)
+	}
+	transport, err := reload.NewTransport("--backup-s3-ca-file", cfg.Logger, load)
 	if err != nil {
 		return nil, err
 	}

@@ -67,14 +67,14 @@ func (c *Client) request(ctx context.Context, calls []rpc.BatchElem, asBatch boo
 	if err != nil {
 		return fmt.Errorf("encode %s: %w", calls[0].Method, err)
 	}
-	return c.Service.Call(ctx, http.DefaultClient,
-		outside.Request{Method: http.MethodPost, Body: body}, func(a outside.Answer) error {
-			responses, err := c.decode(a)
-			if err != nil {
-				return err
-			}
-			return storeResponses(responses, unanswered, a.Secrets)
-		})
+	post := outside.Request{Method: http.MethodPost, Body: body}
+	return c.Service.Call(ctx, http.DefaultClient, post, func(a outside.Answer) error {
+		responses, err := c.decode(a)
+		if err != nil {
+			return err
+		}
+		return storeResponses(responses, unanswered, a.Secrets)
+	})
 }
 
 // decode reads a list of responses, or a single one.
