@@ -72,6 +72,7 @@ func (s *HoldSlot) Hold(ctx context.Context, changes fsm.Changes, timeout time.D
 	defer cancel()
 	//nolint:contextcheck // lost belongs to the leadership, not to the request
 	defer context.AfterFunc(s.lost, cancel)()
+	//nolint:contextcheck // stopping belongs to the server
 	defer context.AfterFunc(s.holds.stopping, cancel)()
 	return changes.Wait(ctx.Done()), nil
 }

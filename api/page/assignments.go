@@ -130,7 +130,7 @@ func (v *viewRequest) listPods(list *assignmentList, s *search, pods []listedPod
 	keys := 0
 	for i, p := range pods {
 		if i == pageRows || keys >= pageKeys {
-			list.Next = p.Pod.FullName()
+			list.Next = p.FullName()
 			pods = pods[:i]
 			break
 		}
@@ -139,7 +139,7 @@ func (v *viewRequest) listPods(list *assignmentList, s *search, pods []listedPod
 	open := v.openPods(s, pods, keys)
 	health := v.healthOf(overview.Filter{Namespace: s.namespace})
 	for _, p := range pods {
-		row := v.podRow(s, p, slices.Contains(open, p.Pod.FullName()))
+		row := v.podRow(s, p, slices.Contains(open, p.FullName()))
 		row.Health = health[row.FullName]
 		v.showSigning(&row, p)
 		row.Toggle = v.Link("open", toggleOpen(open, row.FullName))
@@ -158,7 +158,7 @@ func (v *viewRequest) openPods(s *search, pods []listedPod, keys int) (open []st
 	chosen := strings.Split(v.Param("open"), ",")
 	for _, p := range pods {
 		byDefault := v.Param("open") == "" && (keys <= fewKeys || len(pods) == 1 || !s.matchesPod(p))
-		if name := p.Pod.FullName(); len(open) < maxOpen && (byDefault || slices.Contains(chosen, name)) {
+		if name := p.FullName(); len(open) < maxOpen && (byDefault || slices.Contains(chosen, name)) {
 			open = append(open, name)
 		}
 	}

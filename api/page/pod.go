@@ -43,7 +43,7 @@ func (v *viewRequest) pod() (any, error) {
 	}
 	v.View.Title = "Pod " + page.FullName
 	s := &search{state: v.state, call: v.call, namespace: namespace, index: -1}
-	pods := slices.DeleteFunc(s.visiblePods(), func(p listedPod) bool { return p.Pod.FullName() != page.FullName })
+	pods := slices.DeleteFunc(s.visiblePods(), func(p listedPod) bool { return p.FullName() != page.FullName })
 	v.addParts(page, s, pods)
 	v.addHealth(page, overview.Filter{Namespace: namespace, Pod: name})
 	for _, r := range v.SigningRefusals {

@@ -40,7 +40,7 @@ type podRow struct {
 func (v *viewRequest) podRow(s *search, p listedPod, open bool) podRow {
 	h := p.holding
 	row := podRow{
-		Name: p.GetName(), FullName: p.Pod.FullName(), UID: p.GetUid(), Node: h.Node, State: v.podState(p), Open: open,
+		Name: p.GetName(), FullName: p.FullName(), UID: p.GetUid(), Node: h.Node, State: v.podState(p), Open: open,
 		Signs: "Keystores", Since: httpserver.Time(cmp.Or(h.SinceWallMs, p.request.GetSinceWallMs())),
 	}
 	waitsForRemoteKeys := h.Pod == nil && p.request.GetRemote()

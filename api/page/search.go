@@ -151,7 +151,7 @@ func (s *search) inNamespace(namespace string) bool {
 func (s *search) inPool(id uint32) bool { return s.pool == "" || s.pool == s.state.PoolName(id) }
 
 func (s *search) matchesPod(p listedPod) bool {
-	return s.text == "" || strings.Contains(p.Pod.FullName(), s.text) || strings.EqualFold(p.GetUid(), s.text) ||
+	return s.text == "" || strings.Contains(p.FullName(), s.text) || strings.EqualFold(p.GetUid(), s.text) ||
 		strings.Contains(strings.ToLower(p.holding.Node), s.text)
 }
 
@@ -206,7 +206,7 @@ func (s *search) pods(visible []listedPod, named []*fsmpb.Key) []listedPod {
 	}
 	return slices.DeleteFunc(slices.Clone(visible), func(p listedPod) bool {
 		passesFilters := s.inNamespace(p.GetNamespace()) && s.inPool(p.pool()) && p.hasState(s.stateFilter)
-		matchesText := s.matchesPod(p) || owners[p.Pod.FullName()]
+		matchesText := s.matchesPod(p) || owners[p.FullName()]
 		return !passesFilters || !matchesText
 	})
 }

@@ -173,7 +173,8 @@ func TestCloudOfLevel0(t *testing.T) {
 		201 POST CLOUDS/a/user-permissions ` + permission("p", "") + `
 		400 POST CLOUDS/a/cluster-quotas {"metadata":{"name":"q"},"spec":{"pods":"1"}} => level 0
 		202 POST CLOUDS/a/apply {"metadata":{"name":""}} => "state":"Instantiated"
-		200 PUT CLOUDS/a {"metadata":{"name":"a"},"spec":{"level":"0","namespace":"default","labels":null,"user":{"userName":""}}}
+		200 PUT CLOUDS/a {"metadata":{"name":"a"},
+			"spec":{"level":"0","namespace":"default","labels":null,"user":{"userName":""}}}
 			=> "namespace":"default"
 		200 GET CLOUDS/a/status => "readyStatus":"Ready"
 		409 GET CLOUDS/a/kubeconfig => level 0

@@ -95,8 +95,8 @@ func (l *AuditLog) Page(action, caller, object string, from int64) wire.AuditPag
 			page.NextFrom = int64(r.Seq) //nolint:gosec // small
 			break
 		}
+		//nolint:gosec // the numbers are small
 		page.Records = append(page.Records, wire.AuditRecord{
-			//nolint:gosec // small
 			Seq:       int64(r.Seq),
 			Index:     int64(r.Index),
 			Term:      int64(r.Term),

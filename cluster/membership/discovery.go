@@ -128,7 +128,6 @@ func (d *discovery) noLeaderReason(ctx context.Context, config node.Configuratio
 func (d *discovery) missingMembers(ctx context.Context, config node.Configuration) string {
 	list := d.moveNotes(config)
 	lost := 0
-	silent := 0
 	for _, m := range config.Members {
 		if m.ID == d.node.ID() {
 			continue
@@ -137,15 +136,12 @@ func (d *discovery) missingMembers(ctx context.Context, config node.Configuratio
 		switch {
 		case err != nil:
 			list = append(list, fmt.Sprintf("%s at %s %s", m.ID, m.Address, describeFailure(err)))
-			silent++
 		case id.ID != m.ID && id.Name != m.Name():
 			list = append(list, fmt.Sprintf("%s is no longer at %s, %s is: give its new address in --peers",
 				m.ID, m.Address, id.ID))
 		case id.ID != m.ID:
 			list = append(list, fmt.Sprintf("%s lost its disk: %s is at %s", m.ID, id.ID, m.Address))
 			lost++
-		default:
-			continue
 		}
 	}
 	if len(list) == 0 {

@@ -179,11 +179,10 @@ func (o *poolOwners) plan(file wire.DepositData, scenario int, r *rand.Rand) []p
 	}
 	o.files = append(o.files, file)
 	d := validator.DepositData{
-		PublicKey: validator.PublicKey(common.FromHex(file.Pubkey)),
-		Signature: validator.Signature(common.FromHex(file.Signature)),
-		//nolint:gosec // positive
+		PublicKey:   validator.PublicKey(common.FromHex(file.Pubkey)),
+		Signature:   validator.Signature(common.FromHex(file.Signature)),
 		Credentials: validator.Credentials(common.FromHex(file.WithdrawalCredentials)),
-		AmountGwei:  uint64(file.AmountGwei),
+		AmountGwei:  uint64(file.AmountGwei), //nolint:gosec // positive
 	}
 	owner := common.HexToAddress(ledger.Pools()[ledger.External].WithdrawalAddress)
 	if d.Credentials != validator.AddressCredentials(owner) || d.Verify(devchain.ForkVersion) != nil {

@@ -40,7 +40,7 @@ func Walk(root string, visit func(File) error) error {
 		if entry.IsDir() || filepath.Ext(path) != ".go" {
 			return nil
 		}
-		text, err := os.ReadFile(path)
+		text, err := os.ReadFile(path) //nolint:gosec // The developer names the folder.
 		if err != nil {
 			return err
 		}
