@@ -10,7 +10,8 @@ import (
 )
 
 // identifyCluster records the UID of a registered Kubernetes cluster. The UID cannot change while
-// logical clouds are applied to that cluster, unless the command moves them.
+// logical clouds are applied to that cluster, unless the command moves those clouds to the cluster
+// with the new UID.
 func (w cloudTxn) identifyCluster(c *fsmpb.IdentifyCluster) Result {
 	o := w.object(kindCluster, c.GetProvider(), c.GetCluster())
 	switch was := o.GetCluster().GetUid(); {
@@ -32,7 +33,8 @@ func (w cloudTxn) identifyCluster(c *fsmpb.IdentifyCluster) Result {
 	return Result{}
 }
 
-// hasClouds reports whether a Kubernetes cluster has, or may have, objects of a logical cloud.
+// hasClouds reports whether a Kubernetes cluster has, or may have, objects of a logical cloud. A
+// Certificate row exists for each cloud in each of its clusters, and records their removal.
 func (w cloudTxn) hasClouds(provider, cluster string) bool {
 	for row := range certificatesInCluster(w.txn, indexCertificatesByCluster, provider, cluster) {
 		if !row.GetRemoved() {
@@ -104,7 +106,7 @@ func UserEndpoint(k *fsmpb.KubernetesCluster) string {
 
 // keepClusterFields copies the fields that stay valid from a Kubernetes cluster's old registration
 // (was) to its replacement (k). It does not copy the health, because the new kubeconfig has not
-// been tried yet.
+// been tried yet. If the CA or the users' URL changes, it records the time of that change.
 func (w cloudTxn) keepClusterFields(k, was *fsmpb.KubernetesCluster) {
 	k.Uid = was.GetUid()
 	k.UserCredential = was.GetUserCredential()

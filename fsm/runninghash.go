@@ -20,15 +20,15 @@ var ErrDiverged = errors.New("this node differs from the others")
 
 // resetRunningHash restarts the running hash with the entry that is being applied.
 func (w *entryTxn) resetRunningHash() {
-	//nolint:gosec // levels are few
+	//nolint:gosec // a feature level fits into a byte
 	w.meta.RunningHash = bytes.Repeat([]byte{byte(w.meta.GetFeatureLevel())}, sha256.Size)
 	w.meta.Mark = nil
 }
 
 // updateRunningHash adds the entry and its outcome to the running hash. The outcome consists of the
-// answers, the counters and the newest audit record, whose hash covers all earlier records. The
-// counters are listed one by one, so that a field that a later version adds to Meta does not change
-// the hash.
+// commands' results, the counters and the newest audit record, whose hash covers all earlier
+// records. The counters are listed one by one, so that a field that a later version adds to Meta
+// does not change the hash.
 func (w *entryTxn) updateRunningHash(entry []byte, results []Result) {
 	if len(w.meta.GetRunningHash()) == 0 {
 		return
@@ -79,8 +79,8 @@ func hashNumbers(h hash.Hash, list ...uint64) {
 	_, _ = h.Write(b)
 }
 
-// checkpoint saves the current running hash and log index, so that a later checkpoint can verify
-// them. [entryTxn.checkDivergence] has already checked the previously saved hash.
+// checkpoint saves the current running hash and log index as a Mark, so that a later checkpoint can
+// verify them. [entryTxn.checkDivergence] has already checked the previously saved hash.
 func (w *entryTxn) checkpoint(*fsmpb.Checkpoint) Result {
 	w.meta.Mark = &fsmpb.Mark{Index: w.index, Hash: w.meta.GetRunningHash()}
 	return Result{}
@@ -92,6 +92,7 @@ func (w *entryTxn) checkpoint(*fsmpb.Checkpoint) Result {
 func (w *entryTxn) checkDivergence(c *fsmpb.Command) error {
 	confirmed := c.GetCheckpoint().GetConfirmed()
 	mark := w.meta.GetMark()
+	// A command of an ended leadership session is refused later, and proves nothing.
 	if confirmed == nil || mark == nil || c.GetSession() != w.term || w.meta.GetSession() != w.term {
 		return nil
 	}

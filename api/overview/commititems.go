@@ -31,9 +31,9 @@ func (ov *fullOverview) commitStallReason(status node.Status) (detail string) {
 	return detail
 }
 
-// commitItems returns the items about writes that do not commit. They have no grace period of their
-// own if all writes stall, because the readiness check already waits. Without an elected leader it
-// returns nothing, because the item "No leader" covers that case.
+// commitItems returns the items about writes that do not commit. The item for a stall of all writes
+// has no grace period, because the readiness check that it relies on fails only after a delay.
+// There are no items without an elected leader, because the item "No leader" covers that case.
 func (ov *fullOverview) commitItems(status node.Status) (items []item) {
 	if status.ElectedID == "" {
 		return nil
@@ -51,6 +51,7 @@ func (ov *fullOverview) commitItems(status node.Status) (items []item) {
 	}
 	for _, m := range ov.cluster.Members {
 		detail := ov.reports[m.ID].Failing[node.CommitsCheck]
+		// A member that lags by more than maxLag entries has an item already.
 		if detail != "" && m.State == wire.MemberStateLagging && m.Lag <= maxLag {
 			items = append(items, laggingItem(m,
 				withReason("The other members commit writes, but its /readyz reports", detail)))

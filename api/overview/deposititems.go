@@ -52,7 +52,8 @@ func (sc *stateScan) podsWait(caller *access.Caller) bool {
 func awaitsSetup(view *fsm.View, network string) bool {
 	// A node that has not received the cluster's state yet cannot know what is missing.
 	hasState := view.Meta().GetClusterId() != ""
-	forValidators := network != "" || view.PoolByID(1) != nil
+	hasNamedPool := view.PoolByID(1) != nil // IDs of named pools count from 1.
+	forValidators := network != "" || hasNamedPool
 	return hasState && forValidators && !hasAny(view.Keys(nil))
 }
 
@@ -122,8 +123,9 @@ func (ov *fullOverview) cannotSearch(view *fsm.View) bool {
 	return ov.reports[ov.cluster.Leader].WithoutExecution && !view.Meta().GetSeedSearch().GetDone()
 }
 
-// unsearchedItems reports a seed that may have validators which the cluster cannot find. The first
-// key ends the item, because a cluster for imported keys or genesis validators needs no search.
+// unsearchedItems reports a seed that may have validators which the cluster cannot find. The item
+// disappears as soon as the cluster has a key, because a cluster for imported keys or genesis
+// validators needs no search.
 func (ov *fullOverview) unsearchedItems(view *fsm.View, network string) []item {
 	seeded := view.Secret(fsm.SecretSeed) != nil
 	if !seeded || !ov.cannotSearch(view) || !awaitsSetup(view, network) {
@@ -148,7 +150,7 @@ func (sc *stateScan) paymentItems(view *fsm.View, network string) (items []item)
 		}
 	}
 	status := view.DepositStatus()
-	podsWait := sc.podsWait(&access.Caller{})
+	podsWait := sc.podsWait(&access.Caller{}) // A caller without limits sees all pods.
 	seeded := view.Secret(fsm.SecretSeed) != nil
 	switch code := waiting.Code(status.GetCode()); {
 	case view.RestoreOpen(), code == waiting.Stopped:

@@ -23,14 +23,14 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// keysPerValidator is the number of keys of an example validator.
+// keysPerValidator is the number of keys of a simulated validator.
 const keysPerValidator = 2
 
 const validatorHelp = `Simulate a validator whose keys stay in the cluster: in every slot, the remote signer
-signs its attestations. There is no beacon node, so the votes are for nothing.
+signs its attestations. There is no beacon node, so the votes reach no chain.
 
-A new NAME gets keys first. One that was started before keeps its identity and does not
-ask for others, so you can see that the signer refuses it once its keys have moved.
+A new NAME gets keys first. A NAME that has run before keeps its identity and does not
+ask for new keys, so you can see that the signer refuses it once its keys have moved.
 
 With --pool it joins a shared pool and signs with its share. When it is stopped, it first
 hands its keys to the other pods; a second signal ends it at once.`
@@ -51,7 +51,8 @@ func validatorCommand(signals <-chan os.Signal) *cobra.Command {
 			defer stop()
 			go func() {
 				terminals := terminals()
-				// This loop runs until the program ends.
+				// The first signal calls only stop, and the second also cancel. This loop runs
+				// until the program ends.
 				for s := range signals {
 					if s != syscall.SIGHUP || hungUp(terminals) {
 						if untilFirstSignal.Err() != nil {

@@ -18,12 +18,13 @@ type connectionState struct {
 	latestKubeconfig []byte
 	// triedKubeconfig is the encrypted kubeconfig of the latest finished attempt.
 	triedKubeconfig []byte
-	// unreachable says why the cluster is unreachable. It is zero otherwise.
+	// unreachable says why the cluster is unreachable. It is zero while the cluster is reachable.
 	unreachable  reason
 	watchProblem reason // watchProblem says why our CSRs cannot be watched.
-	ready        bool
-	changed      chan struct{} // changed is closed and replaced by wakeAll.
-	reconnect    chan struct{} // reconnect is closed and replaced to make the worker reconnect.
+	// ready means that the API server answers, even if it refuses the watch.
+	ready     bool
+	changed   chan struct{} // changed is closed and replaced by wakeAll.
+	reconnect chan struct{} // reconnect is closed and replaced to make the worker reconnect.
 }
 
 func newConnectionState() connectionState {
@@ -119,12 +120,12 @@ func (w *clusterWorker) useConnection(
 func (w *clusterWorker) openConnection(
 	ctx context.Context, cluster *fsmpb.KubernetesCluster,
 ) (*clusterConnection, error) {
-	canonical, err := w.cfg.Secrets.Kubeconfig(ctx, cluster)
+	kubeconfig, err := w.cfg.Secrets.Kubeconfig(ctx, cluster)
 	if err != nil {
 		return nil, err
 	}
-	defer clear(canonical)
-	c, err := connect(canonical, w.session.View().Meta().GetClusterId(), w.cfg.wrapTransport)
+	defer clear(kubeconfig)
+	c, err := connect(kubeconfig, w.session.View().Meta().GetClusterId(), w.cfg.wrapTransport)
 	if err != nil {
 		return nil, err
 	}

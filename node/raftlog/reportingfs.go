@@ -6,9 +6,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// reportingFS is a file system that reports every failed write to a callback. It is needed because
-// Pebble ends the process without a message after some failures, for example if it cannot create
-// the next write-ahead log.
+// reportingFS is a file system that calls fail when a file cannot be created, written or synced. It
+// is needed because Pebble ends the process without a message after some failures, for example if
+// it cannot create the next write-ahead log.
 type reportingFS struct {
 	vfs.FS
 

@@ -45,7 +45,7 @@ func (it *depositIteration) watchGenesis(ctx context.Context) error {
 // for) that are in the genesis state. These stakes have the block number 0, so they count as older
 // than any search for existing deposits, and the keys go into quarantine.
 func (it *depositIteration) observeGenesisOffers(ctx context.Context, list []*fsmpb.FoundKey) error {
-	found, err := it.genesisValidators(ctx, list, it.stakeInState)
+	found, err := it.genesisValidators(ctx, list, it.stakeInBeaconState)
 	if err != nil {
 		return err
 	}

@@ -34,8 +34,8 @@ func (it *depositIteration) watchOffers(ctx context.Context) error {
 // repeats the lookup only when the final block or the number of such keys has changed.
 func (it *depositIteration) checkOffered(ctx context.Context, view *fsm.View) error {
 	awaited := awaitedKeys(view)
-	now := [2]uint64{it.chain.Final, uint64(len(awaited))}
-	if now == it.offersChecked {
+	cacheKey := [2]uint64{it.chain.Final, uint64(len(awaited))}
+	if cacheKey == it.offersChecked {
 		return nil
 	}
 	for chunk := range slices.Chunk(awaited, importChunk) {
@@ -47,7 +47,7 @@ func (it *depositIteration) checkOffered(ctx context.Context, view *fsm.View) er
 			return err
 		}
 	}
-	it.offersChecked = now
+	it.offersChecked = cacheKey
 	return nil
 }
 
@@ -85,12 +85,14 @@ func (it *depositIteration) searchOffered(ctx context.Context, view *fsm.View) e
 	if err != nil {
 		return err
 	}
+	// The search does not advance past a key whose deposit is not final yet.
 	to := cmp.Or(notFinal.GetIndex(), next+uint64(len(indexes)))
 	for chunk := range slices.Chunk(found, importChunk) {
 		if err := it.observeOffers(ctx, &fsmpb.ObserveOffers{Found: chunk}); err != nil {
 			return err
 		}
 	}
+	// With an anchor, the lookup has used the beacon state, which includes genesis validators.
 	if it.index.Anchor() == 0 {
 		if err := it.observeGenesisOffers(ctx, candidates); err != nil {
 			return err
@@ -111,8 +113,8 @@ func (it *depositIteration) offerSearchGap(view *fsm.View) (uint64, error) {
 	case unknown:
 		return offerGap, nil
 	case it.index.SeesGenesis():
-		// Only the genesis state can have unknown keys. Use the smaller gap, because the first
-		// offer waits for this search.
+		// Only the genesis state can have unknown keys. The first offer waits until this search
+		// ends, so use wideGap, which is a tenth of offerGap.
 		return wideGap, nil
 	}
 	return 0, nil
@@ -157,7 +159,7 @@ func (it *depositIteration) firstDeposits(
 			found = append(found, &fsmpb.FoundKey{
 				Pubkey: f.GetPubkey(),
 				Index:  f.GetIndex(),
-				Stake:  it.stakeInState(*e),
+				Stake:  it.stakeInBeaconState(*e),
 			})
 			continue
 		}
@@ -180,12 +182,12 @@ func (it *depositIteration) firstDeposits(
 	return found, notFinal, nil
 }
 
-// stakeInState reconstructs the deposit of a validator that is known only from the beacon state.
-// That state has the current withdrawal credentials, not those of the deposit, and the owner may
-// have switched them since, for example to compounding. Such a switch must not look like a wrong
-// deposit. So if a valid switch explains the difference, the result has the credentials that the
-// payer was asked to use.
-func (it *depositIteration) stakeInState(e depositindex.Event) *fsmpb.Stake {
+// stakeInBeaconState reconstructs the deposit of a validator that is known only from the beacon
+// state. That state has the current withdrawal credentials, not those of the deposit, and the owner
+// may have switched them since, for example to compounding. Such a switch must not look like a
+// wrong deposit. So if a valid switch explains the difference, the result has the credentials that
+// the payer was asked to use.
+func (it *depositIteration) stakeInBeaconState(e depositindex.Event) *fsmpb.Stake {
 	view := it.session.View()
 	offer := view.TermsOf(view.Key(e.Key[:]))
 	if offer != nil && validator.Credentials(offer.GetCredentials()).CanBecome(e.Credentials) {

@@ -6,9 +6,12 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/internal/results"
 )
 
+// A block is lost if it was signed but never reached the chain. A pod whose last block was lost
+// delays its next request for a block, so that another pod with the same key can propose instead.
+
 const (
-	// twinWait is the longest time that a pod's request for a block waits for the request of a
-	// twin, which is another pod with the same key.
+	// twinWait is the longest time that a pod's request to sign a block waits for the same request
+	// of a twin, which is another pod with the same key.
 	twinWait = 500 * time.Millisecond
 	// waitDeadlineInSlot is the time into the slot at which all waiting ends. From the Gloas fork
 	// on, attesters need the block after 3 seconds.
@@ -39,7 +42,11 @@ func (s *Shares) TimeToSpare(r *Request) time.Duration {
 // for each pod and slot.
 func (s *Shares) LetsTwinGoFirst(r *Request) bool {
 	t := s.tracker.Load()
-	if t == nil || !(*t.goingLast.Load())[podIDOf(r.Pod)] {
+	if t == nil {
+		return false
+	}
+	goingLast := *t.goingLast.Load()
+	if !goingLast[podIDOf(r.Pod)] {
 		return false
 	}
 	t.mu.Lock()
@@ -50,6 +57,7 @@ func (s *Shares) LetsTwinGoFirst(r *Request) bool {
 	}
 	p.waitedIn = r.Slot
 	view := t.session.View()
+	// The pod does not find itself, because no pod goes before itself.
 	for id, twin := range t.pods {
 		if !twin.keys[r.Key].servesIn(t.epochOf(r.Slot)) || !results.GoesBefore(&twin.results, &p.results) {
 			continue

@@ -30,12 +30,12 @@ to the cluster encrypted for its leader. No deposit is made.
 
 Each file is listed with its result. The command fails if there is no key, or if anything
 that looks like a key is left out. Keys that the cluster already has do not change, so the
-command can be interrupted and repeated. Exported keys and retired imported keys return,
-to their former pool unless --pool names another.
+command can be interrupted and repeated. Exported keys and retired imported keys are taken
+back into their former pool, unless --pool names another.
 
 Slashing protection in the interchange format of validator clients (EIP-3076) is imported
-with the keys: the file of --slashing-protection, else those in PATH, whatever their
-names. Export it after you stopped the old validators.
+with the keys. It is read from --slashing-protection, or else from all such files in the
+given folder or archive. Export it after you stopped the old validators.
 
 Imported keys are in quarantine: their old validators may still sign, and a key that signs
 in two places is slashed. Stop those validators permanently, delete their keystores, and
@@ -110,7 +110,7 @@ func (f *importFlags) run(cmd *cobra.Command, a *kit.App, path string) (err erro
 	err = r.importAll(ctx, files)
 	r.meter.Close()
 	report := newImportReport(r.rows, r.histories.files)
-	printed := f.Print(cmd.OutOrStdout(), report, report.table)
+	printErr := f.Print(cmd.OutOrStdout(), report, report.table)
 	if err == nil {
 		r.warnOfImported(ctx, cmd)
 	}
@@ -124,7 +124,7 @@ func (f *importFlags) run(cmd *cobra.Command, a *kit.App, path string) (err erro
 			"warning: the cluster already had %s in another pool than %s: see keysteward keys move\n",
 			format.Plural(n, "key"), f.pool)
 	}
-	return errors.Join(printed, err, r.historyFailure(), r.refusal(path))
+	return errors.Join(printErr, err, r.historyFailure(), r.refusal(path))
 }
 
 // inOtherPools counts the keys of this import that already belong to a pool other than the given
