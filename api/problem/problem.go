@@ -132,7 +132,7 @@ func New(k Kind, format string, args ...any) *Problem {
 
 // BadField creates the problem for an invalid field, parameter or header.
 func BadField(field, format string, args ...any) *Problem {
-	p := New(InvalidField, field+": "+format, args...)
+	p := New(InvalidField, "%s: %s", field, fmt.Sprintf(format, args...))
 	p.Field = field
 	return p
 }

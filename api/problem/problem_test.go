@@ -13,3 +13,10 @@ func TestEveryKindHasStatusAndTitle(t *testing.T) {
 		require.NotEmpty(t, k.title, k)
 	}
 }
+
+func TestNameOfABadFieldIsNoFormat(t *testing.T) {
+	t.Parallel()
+	p := BadField("100%s", "given %d times", 2)
+	require.Equal(t, "100%s: given 2 times", p.Detail)
+	require.Equal(t, "100%s", p.Field)
+}
