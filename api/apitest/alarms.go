@@ -10,13 +10,13 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// Alarms checks the attention items that a scenario raises at any time. The zero value allows none.
-// It is safe for concurrent use.
+// Alarms checks the attention items (the cluster's alerts) that a scenario raises at any time. The
+// zero value allows none. It is safe for concurrent use.
 type Alarms struct {
 	mu        sync.Mutex
 	must, may []string
-	// raised has the first item of each code, and unexpected those that came before they were
-	// allowed.
+	// raised has the first item of each code, and unexpected has the items that were raised before
+	// their code was allowed.
 	raised, unexpected map[string]wire.AttentionItem
 }
 
@@ -27,8 +27,8 @@ func (a *Alarms) Must(codes ...string) {
 	a.must = append(a.must, codes...)
 }
 
-// May allows these codes from now on. It is for true alarms that depend on chance, such as on who
-// proposes during a fault.
+// May allows these codes from now on. It is for true alarms that depend on chance, such as on which
+// validator proposes a block during a fault.
 func (a *Alarms) May(codes ...string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

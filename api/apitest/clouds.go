@@ -35,8 +35,8 @@ func (s CloudSecrets) PutCluster(
 	return o, err
 }
 
-// PutProvider masks the settings for EMCO's rsync service and proposes the command that stores the
-// cluster provider.
+// PutProvider masks the settings for rsync (the deployment service of the orchestrator EMCO) and
+// proposes the command that stores the cluster provider.
 func (s CloudSecrets) PutProvider(
 	ctx context.Context, put *fsmpb.PutObject, config []byte, caller *fsmpb.Caller, requestID string,
 ) (*fsmpb.Object, error) {

@@ -86,9 +86,9 @@ func (l *AuditLog) Page(action, caller, object string, from int64) wire.AuditPag
 		size = 1000
 	}
 	for _, r := range l.Records {
-		fits := (action == "" || r.Action == action) && (caller == "" || r.Caller[audit.CallerName] == caller) &&
+		matches := (action == "" || r.Action == action) && (caller == "" || r.Caller[audit.CallerName] == caller) &&
 			(object == "" || r.Object == object)
-		if int64(r.Seq) < from || !fits { //nolint:gosec // small
+		if int64(r.Seq) < from || !matches { //nolint:gosec // small
 			continue
 		}
 		if len(page.Records) == size {

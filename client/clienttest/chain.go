@@ -131,10 +131,10 @@ func (c *Chain) answer(call rpcCall) (any, error) {
 	case "eth_chainId":
 		return hexutil.Uint64(c.ID), nil
 	case "eth_getBlockByNumber":
-		n := c.number(call.Params[0])
+		n := c.blockNumber(call.Params[0])
 		return map[string]any{"number": hexutil.Uint64(n), "hash": BlockHash(n)}, nil
 	case "eth_call":
-		return c.count(c.number(call.Params[1]))
+		return c.depositCount(c.blockNumber(call.Params[1]))
 	case "eth_getLogs":
 		return c.logs(call.Params[0])
 	case "eth_getTransactionByHash":
@@ -147,7 +147,7 @@ func (c *Chain) answer(call rpcCall) (any, error) {
 	return nil, fmt.Errorf("no method %s", call.Method)
 }
 
-func (c *Chain) number(raw json.RawMessage) uint64 {
+func (c *Chain) blockNumber(raw json.RawMessage) uint64 {
 	switch text := strings.Trim(string(raw), `"`); text {
 	case "latest":
 		return c.Head
@@ -162,7 +162,7 @@ func (c *Chain) number(raw json.RawMessage) uint64 {
 	}
 }
 
-func (c *Chain) count(block uint64) (any, error) {
+func (c *Chain) depositCount(block uint64) (any, error) {
 	if block < c.Pruned {
 		return nil, errors.New("missing trie node")
 	}

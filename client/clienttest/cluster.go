@@ -73,8 +73,8 @@ type Cluster struct {
 	PageSize int
 	// Beacon is the beacon node of all servers. It may be nil.
 	Beacon *BeaconNode
-	// Genesis, if set, starts a chain with epochs of [Epoch], by whose clock the servers judge
-	// duties.
+	// Genesis, if set, starts a chain with epochs of [Epoch], and the servers use that chain's
+	// clock to judge validator duties.
 	Genesis time.Time
 	// Validity returns the start and the lifetime of a new client certificate. If it is nil, a
 	// certificate is valid for one hour, starting a minute ago.
@@ -87,17 +87,17 @@ type Cluster struct {
 	sealer  apitest.Sealer
 	state   *apitest.State
 
-	starting sync.Mutex
-	apis     []server
+	apisMu sync.Mutex
+	apis   []server
 
 	mu       sync.Mutex
 	leader   int
 	requests []Request
 	// polls counts how often each pod has polled for its pending keys, by pod UID.
 	polls map[string]int
-	// recipients counts the calls of ChangeRecipient.
-	recipients int
-	kubernetes *kubernetes
+	// recipientChanges counts the calls of ChangeRecipient.
+	recipientChanges int
+	kubernetes       *kubernetes
 }
 
 // Start starts a cluster of n nodes on loopback and stops it after the test. The first node leads.
@@ -129,7 +129,7 @@ func start(tb testing.TB, n int, serve func(*httptest.Server)) *Cluster {
 		Propose: func(_ context.Context, cmd *fsmpb.Command) (any, error) { return c.state.Apply(cmd) },
 	}
 	hashes := fmt.Sprintf(`{"tokens":[{"name":"root","role":"admin","sha256":"%x"}]}`, sha256.Sum256([]byte(Token)))
-	c.tokens, err = access.OpenTokens(c.file("tokens.json", []byte(hashes)), nil)
+	c.tokens, err = access.OpenTokens(c.writeFile("tokens.json", []byte(hashes)), nil)
 	if err != nil {
 		tb.Fatalf("open the tokens of the fake cluster: %v", err)
 	}
@@ -138,7 +138,7 @@ func start(tb testing.TB, n int, serve func(*httptest.Server)) *Cluster {
 		tb.Fatalf("make the authority of the fake Kubernetes: %v", err)
 	}
 	for i := range n {
-		server := porttest.NewUnstartedServer(tb, c.node(i))
+		server := porttest.NewUnstartedServer(tb, c.nodeHandler(i))
 		serve(server)
 		c.servers = append(c.servers, server)
 	}
@@ -163,16 +163,16 @@ func (c *Cluster) URLs() []string {
 func (c *Cluster) CAFile() string {
 	c.tb.Helper()
 	block := &pem.Block{Type: "CERTIFICATE", Bytes: c.servers[0].Certificate().Raw}
-	return c.file("ca.pem", pem.EncodeToMemory(block))
+	return c.writeFile("ca.pem", pem.EncodeToMemory(block))
 }
 
 // TokenFile writes the token to a file and returns its name.
 func (c *Cluster) TokenFile() string {
 	c.tb.Helper()
-	return c.file("token", []byte(Token+"\n"))
+	return c.writeFile("token", []byte(Token+"\n"))
 }
 
-func (c *Cluster) file(name string, data []byte) string {
+func (c *Cluster) writeFile(name string, data []byte) string {
 	c.tb.Helper()
 	name = filepath.Join(c.tb.TempDir(), name)
 	if err := os.WriteFile(name, data, 0o600); err != nil {

@@ -18,7 +18,8 @@ const Epoch = slotsPerEpoch * 12 * time.Second
 // SetClock sets the time that later changes record.
 func (c *Cluster) SetClock(now time.Time) { c.state.SetClock(now.UnixMilli()) }
 
-// Attest lets the remote signer attest in an epoch with keys that pods hold.
+// Attest records that the remote signer has attested in an epoch with the given keys. Pods must
+// hold these keys.
 func (c *Cluster) Attest(epoch uint64, pubkeys ...string) {
 	c.tb.Helper()
 	request := &fsmpb.SigningRequest{

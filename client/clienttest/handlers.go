@@ -12,8 +12,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// node returns the handler of node i, which records each request before it answers.
-func (c *Cluster) node(i int) http.Handler {
+// nodeHandler returns the handler of node i, which records each request before it answers.
+func (c *Cluster) nodeHandler(i int) http.Handler {
 	routes := member{c, i}.routes()
 	c.routes = append(c.routes, routes)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -37,7 +37,7 @@ func (m member) routes() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/", m.serve)
 	mux.HandleFunc("POST /v1/allocations", m.allocate)
-	mux.HandleFunc("GET /v1/keys", m.page)
+	mux.HandleFunc("GET /v1/keys", m.servePage)
 	mux.HandleFunc("GET /v1/deposits", m.listDeposits)
 	const cloud = "/v2/projects/{project}/logical-clouds/{cloud}/"
 	mux.HandleFunc("GET "+cloud+"status", m.reconcileAndServe)
@@ -46,10 +46,10 @@ func (m member) routes() http.Handler {
 	return mux
 }
 
-// withoutWaiting answers immediately and ignores the parameter "wait", because the fake cluster
-// would not change while the request waits. It asks clients to repeat a pending request after a
-// second.
-func (m member) withoutWaiting(w http.ResponseWriter, r *http.Request) {
+// serveWithoutWaiting answers immediately and ignores the parameter "wait", because the fake
+// cluster would not change while the request waits. It asks clients to repeat a pending request
+// after a second.
+func (m member) serveWithoutWaiting(w http.ResponseWriter, r *http.Request) {
 	m.serve(retrySoonWriter{w}, withQuery(r, func(q url.Values) { q.Del("wait") }))
 }
 
@@ -70,7 +70,7 @@ func withQuery(r *http.Request, change func(url.Values)) *http.Request {
 	return r
 }
 
-func (m member) page(w http.ResponseWriter, r *http.Request) {
+func (m member) servePage(w http.ResponseWriter, r *http.Request) {
 	m.serve(w, withQuery(r, func(q url.Values) {
 		if m.c.PageSize > 0 {
 			q.Set("limit", strconv.Itoa(m.c.PageSize))
@@ -80,11 +80,11 @@ func (m member) page(w http.ResponseWriter, r *http.Request) {
 
 func (m member) listDeposits(w http.ResponseWriter, r *http.Request) {
 	if m.c.ChangeDeposit == nil {
-		m.page(w, r)
+		m.servePage(w, r)
 		return
 	}
 	var page wire.DepositPage
-	if forward(m.page, w, r, &page) {
+	if forward(m.servePage, w, r, &page) {
 		for i := range page.Deposits {
 			m.c.ChangeDeposit(&page.Deposits[i])
 		}
@@ -113,10 +113,10 @@ func forward(handler http.HandlerFunc, w http.ResponseWriter, r *http.Request, v
 
 func (m member) allocate(w http.ResponseWriter, r *http.Request) {
 	if m.Leads() {
-		m.c.deposit() //nolint:contextcheck // the change outlives the request
+		m.c.advanceDeposits() //nolint:contextcheck // the change outlives the request
 	}
 	if m.c.Tamper == nil && m.c.Info == nil {
-		m.withoutWaiting(w, r)
+		m.serveWithoutWaiting(w, r)
 		return
 	}
 	if err := m.tamper(w, r); err != nil {
@@ -145,7 +145,7 @@ func (m member) tamper(w http.ResponseWriter, r *http.Request) error {
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	r.ContentLength = int64(len(body))
 	var outer wire.Allocation
-	if !forward(m.withoutWaiting, w, r, &outer) {
+	if !forward(m.serveWithoutWaiting, w, r, &outer) {
 		return nil
 	}
 	info := wire.AllocationInfo(ClusterID, asked.Namespace, asked.Pod, asked.PodUID)

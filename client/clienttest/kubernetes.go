@@ -89,7 +89,7 @@ func (m member) reconcileAndServe(w http.ResponseWriter, r *http.Request) {
 	if m.Leads() {
 		m.c.reconcile(r.PathValue("project"), r.PathValue("cloud"))
 	}
-	m.withoutWaiting(w, r)
+	m.serveWithoutWaiting(w, r)
 }
 
 func (c *Cluster) reconcile(project, name string) {
@@ -160,16 +160,16 @@ func (c *Cluster) issue(o *fsmpb.CertificateObservation) {
 	if c.Validity != nil {
 		from, life = c.Validity()
 	}
-	of := c.state.View().Cloud(o.GetProject(), o.GetCloud()).GetKey()
+	cloudKey := c.state.View().Cloud(o.GetProject(), o.GetCloud()).GetKey()
 	k := c.kubernetes
-	key, err := certificate.ParseKey(apitest.Mask(of.GetSealed()))
+	key, err := certificate.ParseKey(apitest.Mask(cloudKey.GetSealed()))
 	if err != nil {
 		panic(err)
 	}
 	k.serial++
 	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
 		SerialNumber: big.NewInt(k.serial),
-		Subject:      pkix.Name{CommonName: of.GetCommonName()},
+		Subject:      pkix.Name{CommonName: cloudKey.GetCommonName()},
 		NotBefore:    from,
 		NotAfter:     from.Add(life),
 		KeyUsage:     x509.KeyUsageDigitalSignature,

@@ -29,10 +29,10 @@ const wallMs = 1_800_000_000_000
 
 // settings are the server settings that tests can change while the servers run.
 type settings struct {
-	quarantine bool
-	lease      time.Duration
-	recipients int
-	offers     bool
+	quarantine       bool
+	lease            time.Duration
+	recipientChanges int
+	offers           bool
 }
 
 // server is the API server of one node.
@@ -46,20 +46,22 @@ type server struct {
 func (m member) serve(w http.ResponseWriter, r *http.Request) {
 	c := m.c
 	c.mu.Lock()
-	now := settings{c.RestOnRelease, c.LeaseDuration, c.recipients, c.state.View().Meta().GetOffers().GetSearchDone()}
+	current := settings{
+		c.RestOnRelease, c.LeaseDuration, c.recipientChanges, c.state.View().Meta().GetOffers().GetSearchDone(),
+	}
 	c.mu.Unlock()
-	c.starting.Lock()
+	c.apisMu.Lock()
 	s := &c.apis[m.self]
-	if s.handler == nil || s.settings != now {
-		created, err := m.newServer(now)
+	if s.handler == nil || s.settings != current {
+		created, err := m.newServer(current)
 		if err != nil {
 			panic(err)
 		}
 		c.tb.Cleanup(created.Stop)
-		*s = server{now, created.Handler()}
+		*s = server{current, created.Handler()}
 	}
 	handler := s.handler
-	c.starting.Unlock()
+	c.apisMu.Unlock()
 	handler.ServeHTTP(w, r)
 }
 
@@ -166,7 +168,7 @@ func (m member) Propose(_ context.Context, cmd *fsmpb.Command) (any, error) {
 	}
 	value, err := m.c.state.Apply(cmd)
 	if got, ok := value.(fsm.Allocated); ok && got.Request != nil {
-		m.c.deposit() //nolint:contextcheck // the change outlives the request
+		m.c.advanceDeposits() //nolint:contextcheck // the change outlives the request
 		return m.c.state.Apply(cmd)
 	}
 	return value, err

@@ -38,12 +38,12 @@ func (c *Cluster) SeedFingerprint() string {
 func (c *Cluster) ChangeRecipient() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.recipients++
+	c.recipientChanges++
 }
 
-// deposit does the work of the leader's controllers. Each call makes one more key of a pending
-// request ready. After PendingFor calls, it makes all keys ready.
-func (c *Cluster) deposit() {
+// advanceDeposits does the work of the leader's controllers. Each call makes one more key of a
+// pending request ready. After PendingFor calls, it makes all keys ready.
+func (c *Cluster) advanceDeposits() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	requests := slices.Collect(c.state.View().Requests())
@@ -154,7 +154,7 @@ func (c *Cluster) ImportKeys(secrets ...*validator.SecretKey) {
 }
 
 // Import imports a key without its secret. If a pod is assigned that key, its request fails with
-// status 500. It uses only the fields Pubkey and State. The key is quarantined unless State is
+// status 500. Import uses only the fields Pubkey and State. The key is quarantined unless State is
 // free.
 //
 // Deprecated: use [Cluster.ImportKeys].

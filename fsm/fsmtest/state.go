@@ -28,7 +28,7 @@ type State struct {
 	Caller *fsmpb.Caller
 	// Applied, if set, is called with each log entry after the entry has been applied.
 	Applied func(entry []byte)
-	// Observe is like Applied, but also gets the results and the states around the entry.
+	// Observe is like Applied, but also gets the results and the states before and after the entry.
 	Observe func(entry []byte, results []fsm.Result, before, after *fsm.View)
 
 	mu sync.Mutex

@@ -47,7 +47,7 @@ func escapeMarkdown(s string) string {
 	var escaped strings.Builder
 	for i, r := range s {
 		endsScheme := r == ':' && strings.HasPrefix(s[i:], "://")
-		if strings.ContainsRune("\\`*_[]<>&|~", r) || endsScheme { // else a URL is a link
+		if strings.ContainsRune("\\`*_[]<>&|~", r) || endsScheme { // URLs must not become links.
 			escaped.WriteByte('\\')
 		}
 		escaped.WriteRune(r)

@@ -60,7 +60,7 @@ func run(args []string) error {
 		"alerts FILE | roles DOCUMENT FILE | share FOLDER SECONDS")
 }
 
-// program returns the keysteward command like main.
+// program returns the keysteward command, assembled as the program's own main function does it.
 func program() *cobra.Command {
 	root := cli.New("")
 	server.AddCommands(root, "")

@@ -2,9 +2,9 @@
 //
 //	typecheck darwin/arm64 -tags integration ./...
 //
-// The arguments after the first are those of `go list`. Unlike `go vet`, it compiles nothing, so it
-// needs no C compiler for that system. With CGO_ENABLED=0 it checks the build without cgo, and with
-// -test=false it omits the tests.
+// The arguments after the first are passed to `go list`. Unlike `go vet`, it compiles nothing, so
+// it needs no C compiler for that system. With CGO_ENABLED=0 it checks the build without cgo, and
+// with -test=false it omits the tests.
 package main
 
 import (
@@ -41,7 +41,7 @@ type listedPackage struct {
 	// ImportPath has a suffix such as " [a.test]" in the variant of a package that is compiled for
 	// the tests of a.
 	ImportPath string
-	// ImportMap leads from the paths in the source to such variants, and to vendored packages.
+	// ImportMap maps the import paths in the source to such variants, and to vendored packages.
 	ImportMap map[string]string
 	Dir       string
 	GoFiles   []string
@@ -68,7 +68,7 @@ func check(ctx context.Context, dir, platform string, args ...string) error {
 		sizes:   types.SizesFor("gc", architecture),
 		checked: map[string]*types.Package{"unsafe": types.Unsafe},
 	}
-	// Each package is listed after those that it imports.
+	// Each package is listed after the packages that it imports.
 	for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); {
 		var p listedPackage
 		if err := decoder.Decode(&p); err != nil {
@@ -89,8 +89,8 @@ type checker struct {
 	problems []error
 }
 
-// add checks a package. Of a dependency it reads only the declarations, and ignores errors, since
-// C's types are unknown.
+// add checks a package. For a dependency, it reads only the declarations, and ignores errors
+// because the types of C code are unknown.
 func (c *checker) add(p listedPackage) {
 	var files []*ast.File
 	for _, name := range slices.Concat(p.GoFiles, p.CgoFiles) {

@@ -30,13 +30,13 @@ func bareCertificate(
 	ctx, cancel := context.WithTimeout(ctx, certificateTimeout)
 	defer cancel()
 	begin := time.Now()
-	done, err := createApproved(ctx, requests, name, nil)
+	approved, err := createApproved(ctx, requests, name, nil)
 	if err != nil {
 		return 0, err
 	}
 	watcher, err := requests.Watch(ctx, metav1.ListOptions{
 		FieldSelector:   fields.OneTermEqualSelector(metav1.ObjectNameField, name).String(),
-		ResourceVersion: done.ResourceVersion,
+		ResourceVersion: approved.ResourceVersion,
 	})
 	if err != nil {
 		return 0, fmt.Errorf("watch request %s: %w", name, err)
@@ -72,11 +72,11 @@ func createApproved(
 		Reason:  "Bench",
 		Message: "Approved by the benchmark.",
 	})
-	done, err := requests.UpdateApproval(ctx, name, created, metav1.UpdateOptions{})
+	approved, err := requests.UpdateApproval(ctx, name, created, metav1.UpdateOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("approve request %s: %w", name, err)
 	}
-	return done, nil
+	return approved, nil
 }
 
 func bareRequest(name string) (*certificates.CertificateSigningRequest, error) {

@@ -12,14 +12,15 @@ import (
 const (
 	// soloTime is how long a load lasts without a baseline.
 	soloTime = time.Minute
-	// turnTime is how long it lasts with one. The speed of a virtual machine can halve within a
-	// minute, so only short turns give both builds the same conditions.
+	// turnTime is how long a load lasts with a baseline, where the two builds take turns. The speed
+	// of a virtual machine can halve within a minute, so only short turns give both builds the same
+	// conditions.
 	turnTime = 10 * time.Second
-	// minRounds is the fewest rounds that have a standard error.
+	// minRounds is the smallest number of rounds for which a standard error can be computed.
 	minRounds = 2
 )
 
-// builds has the cluster of --bin, followed by that of --baseline if there is one.
+// builds has the cluster of --bin, followed by the cluster of --baseline if that flag is set.
 type builds []*shortEpochs
 
 func withBuilds(ctx context.Context, b *bench, name string, measure func(builds) error) error {
@@ -31,7 +32,7 @@ func withBuilds(ctx context.Context, b *bench, name string, measure func(builds)
 	}
 	other := &bench{options: b.options, dir: filepath.Join(b.dir, name+"-baseline")}
 	other.bin = b.baseline
-	defer func() { b.troubled = b.troubled || other.troubled }()
+	defer func() { b.hadProblems = b.hadProblems || other.hadProblems }()
 	if err := os.Mkdir(other.dir, 0o700); err != nil {
 		return fmt.Errorf("create the baseline's folder: %w", err)
 	}
@@ -42,8 +43,8 @@ func withBuilds(ctx context.Context, b *bench, name string, measure func(builds)
 	})
 }
 
-// inTurns measures a single build once. It measures two builds once in each round, and lets them
-// begin alternately.
+// inTurns measures a single build once. It measures two builds once in each round, and alternates
+// which build goes first.
 func (all builds) inTurns(measure func(*shortEpochs) ([]figure, error)) ([]figure, error) {
 	if len(all) == 1 {
 		return measure(all[0])

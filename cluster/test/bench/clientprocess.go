@@ -26,9 +26,9 @@ type clientResult struct {
 	Missed    int             `json:"missed"`
 }
 
-// attestInOwnProcess is [signerConns.attest] for duties beside a flood of requests. In the process
-// that sends the flood, a goroutine can wait for seconds before it may write its request or read
-// the answer, and that would count as the signer's time.
+// attestInOwnProcess is [signerConns.attest] for duties that run during a flood of requests. In the
+// process that sends the flood, a goroutine can wait for seconds before it may write its request or
+// read the answer, and that wait would count toward the signer's latency.
 func attestInOwnProcess(ctx context.Context, list []duty) (result clientResult, err error) {
 	self, err := os.Executable()
 	if err != nil {

@@ -26,8 +26,8 @@ const (
 	kubeconfigReads = 250
 )
 
-// cloudBench compares certificates of logical clouds with those of a bare client-go program on
-// the same Kubernetes.
+// cloudBench compares certificates of logical clouds with certificates that a bare client-go
+// program requests from the same Kubernetes cluster.
 type cloudBench struct {
 	*localCluster
 	leader       leaderProcess
@@ -35,8 +35,9 @@ type cloudBench struct {
 	bareRequests int // CSRs created by the bare program so far
 }
 
-// measureClouds starts a Kubernetes that signs certificates: one at a time, alternating with
-// the bare program, then for o.clouds clouds concurrently.
+// measureClouds starts a Kubernetes control plane and measures how fast certificates are issued:
+// first one at a time, alternating with the bare program, and then for o.clouds clouds
+// concurrently.
 func (c *localCluster) measureClouds(ctx context.Context, o options) (figures []figure, err error) {
 	k, err := local.StartKubernetes(ctx, o.kubernetes, filepath.Join(c.Dir, "kubernetes"))
 	if err != nil {
@@ -147,8 +148,8 @@ func (b *cloudBench) bareCertificate(ctx context.Context) (time.Duration, error)
 	return bareCertificate(ctx, b.requests, "bare-"+strconv.Itoa(b.bareRequests))
 }
 
-// concurrent instantiates clouds concurrently, and compares the rate of certificates with that
-// of the bare program, which creates them one after the other.
+// concurrent instantiates clouds concurrently, and compares the rate of certificates with the rate
+// of the bare program, which requests its certificates one after the other.
 func (b *cloudBench) concurrent(ctx context.Context, clouds int) ([]figure, error) {
 	names, err := b.createClouds(ctx, b.leader, "many", benchCluster, clouds)
 	if err != nil {
@@ -189,7 +190,8 @@ func (b *cloudBench) concurrent(ctx context.Context, clouds int) ([]figure, erro
 	}}, nil
 }
 
-// instantiateAll measures each cloud's time from the first call.
+// instantiateAll instantiates all clouds at once. Each cloud's time is measured from the first
+// call.
 func (b *cloudBench) instantiateAll(ctx context.Context, names []string) (figure, error) {
 	var (
 		calls  errgroup.Group
@@ -217,25 +219,25 @@ func (b *cloudBench) instantiateAll(ctx context.Context, names []string) (figure
 func (b *cloudBench) readKubeconfigs(ctx context.Context) ([]figure, error) {
 	kubeconfig := b.leader.API + cloudsURL + "/one-0/cluster-references/" + benchReference + "/kubeconfig"
 	project := b.leader.API + "/v2/projects/" + benchProject
-	var given, written []time.Duration
+	var reads, writes []time.Duration
 	for i := range kubeconfigReads {
 		begin := time.Now()
 		if code, err := b.call(ctx, http.MethodGet, kubeconfig, nil, nil); err != nil || code != http.StatusOK {
 			return nil, errors.Join(err, fmt.Errorf("%w: kubeconfig: status %d", errAnswer, code))
 		}
-		given = append(given, time.Since(begin))
+		reads = append(reads, time.Since(begin))
 		begin = time.Now()
 		code, err := b.call(ctx, http.MethodPut, project,
 			wire.Project{Metadata: wire.ObjectMetadata{Name: benchProject, Description: strconv.Itoa(i)}}, nil)
 		if err != nil || code != http.StatusOK {
 			return nil, errors.Join(err, fmt.Errorf("%w: change a project: status %d", errAnswer, code))
 		}
-		written = append(written, time.Since(begin))
+		writes = append(writes, time.Since(begin))
 	}
-	difference := func(q float64) float64 { return quantile(given, q) - quantile(written, q) }
+	difference := func(q float64) float64 { return quantile(reads, q) - quantile(writes, q) }
 	return []figure{
-		latency("a stored kubeconfig from the leader, 1 client", given),
-		latency("the smallest write, a project's description, in turns", written),
+		latency("a stored kubeconfig from the leader, 1 client", reads),
+		latency("the smallest write, a project's description, in turns", writes),
 		{
 			Name:  "a stored kubeconfig: what it takes longer than that write",
 			Unit:  "ms",

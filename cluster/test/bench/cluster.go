@@ -148,8 +148,8 @@ func (c *localCluster) leader(ctx context.Context) (leaderProcess, error) {
 	return leaderProcess{}, errors.New("no leader")
 }
 
-// termOfAll returns the highest term of the nodes. It fails if one of them has stopped.
-func (c *localCluster) termOfAll(ctx context.Context) (term int64, err error) {
+// highestTerm returns the highest term of the nodes. It fails if one of them has stopped.
+func (c *localCluster) highestTerm(ctx context.Context) (term int64, err error) {
 	f, err := c.ReadFile()
 	if err != nil {
 		return 0, err

@@ -31,7 +31,7 @@ func usableCores(ctx context.Context) (cores []string, err error) {
 	return cores, nil
 }
 
-// pinToCores lets processes, and those that they start later, run only on the given cores.
+// pinToCores restricts processes, and the children that they start later, to the given cores.
 func pinToCores(ctx context.Context, processes []int, cores []string) (failures error) {
 	for _, id := range processes {
 		//nolint:gosec // numbers

@@ -31,7 +31,8 @@ const (
 )
 
 // measureDirect sends deposits to the same chain without a cluster, as the baseline for the
-// cluster's rate. All are signed before the measurement; maxInFlight is the same.
+// cluster's rate. All deposits are signed before the measurement starts. The limit of pending
+// transactions is the same as the cluster's.
 func (c *localCluster) measureDirect(ctx context.Context, keys int) ([]figure, error) {
 	f, err := c.ReadFile()
 	if err != nil {
@@ -66,13 +67,13 @@ func (c *localCluster) measureDirect(ctx context.Context, keys int) ([]figure, e
 	}}, nil
 }
 
-// directRatio is the cluster's rate of deposits in percent of the direct one.
+// directRatio is the cluster's rate of deposits as a percentage of the rate of direct deposits.
 func directRatio(figures []figure) figure {
 	rates := make(map[bool]float64)
 	for _, f := range figures {
 		if f.Unit == unitDeposits {
 			_, seen := rates[false]
-			rates[seen] = f.Value // the cluster's is first
+			rates[seen] = f.Value // The cluster's rate comes first, and has the key false.
 		}
 	}
 	return figure{

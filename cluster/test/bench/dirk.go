@@ -17,14 +17,15 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// dirkSigner is one Dirk without replicas, with TLS and its default storage, which syncs each
-// write. Its gRPC client is a program of its own (scripts/tools/dirk-client), which keeps Dirk's
-// API out of this module.
+// dirkSigner is one instance of Dirk (Attestant's remote signer) without replicas, with TLS and its
+// default storage, which syncs each write. Its gRPC client is a program of its own
+// (scripts/tools/dirk-client), which keeps Dirk's API out of this module.
 type dirkSigner struct {
 	server, client *exec.Cmd
 	loads          io.WriteCloser
 	results        *json.Decoder
-	// epoch is that of the last load. Dirk has no clock, so each load takes the next one.
+	// epoch is the epoch in which the last load attested. Dirk has no clock, so each load simply
+	// uses the next epoch.
 	epoch uint64
 }
 
@@ -92,15 +93,15 @@ func (d *dirkSigner) start(ctx context.Context, address string) (err error) {
 	return nil
 }
 
-// attestAll is like [signerConns.attestAll]. With batch, the attestations that are in progress at a
-// time are one call.
-func (d *dirkSigner) attestAll(list []duty, atOnce int, batch bool, duration time.Duration) (figure, error) {
+// attestAll is like [signerConns.attestAll]. If batch is set, the concurrent attestations are sent
+// in one call.
+func (d *dirkSigner) attestAll(list []duty, concurrency int, batch bool, duration time.Duration) (figure, error) {
 	keys := make([][]byte, len(list))
 	for i, duty := range list {
 		keys[i], _ = hex.DecodeString(strings.TrimPrefix(duty.pubkey, "0x"))
 	}
 	d.epoch++
-	load := map[string]any{"keys": keys, "epoch": d.epoch, "atOnce": atOnce, "batch": batch, "duration": duration}
+	load := map[string]any{"keys": keys, "epoch": d.epoch, "atOnce": concurrency, "batch": batch, "duration": duration}
 	var result struct {
 		Signed int           `json:"signed"`
 		Took   time.Duration `json:"took"`

@@ -91,8 +91,8 @@ func dirkCertificates() (files map[string][]byte, err error) {
 	return files, nil
 }
 
-// dirkAccount encrypts a key as in EIP-2335. It takes one round of PBKDF2, because Dirk would need
-// minutes to decrypt standard keystores. The benchmark's keys are no secret.
+// dirkAccount encrypts a key as in EIP-2335. It uses only one round of PBKDF2, because Dirk would
+// need minutes to decrypt standard keystores. The benchmark's keys are not secret.
 func dirkAccount(id string, number int, secret *validator.SecretKey) ([]byte, error) {
 	salt := make([]byte, 32)
 	iv := make([]byte, aes.BlockSize)

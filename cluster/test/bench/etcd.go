@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	commitBytes = 256 // of a value that etcd writes
+	commitBytes = 256 // the size of each value that is written to etcd
 	raftMembers = 3
 )
 
@@ -27,11 +27,11 @@ type etcdMember struct {
 	cmd    *exec.Cmd
 }
 
-// etcdCluster is three etcd members with default settings, thus with fsync, on the same disk as
-// Keysteward's nodes.
+// etcdCluster is three etcd members with default settings (which include fsync), on the same disk
+// as Keysteward's nodes.
 type etcdCluster struct {
-	server, load string // programs
-	members      []*etcdMember
+	server, generator string // programs
+	members           []*etcdMember
 
 	jsonClient
 }
@@ -57,7 +57,7 @@ func startEtcd(ctx context.Context, dir, script string) (*etcdCluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.load, err = buildTool(ctx, script, "benchmark")
+	c.generator, err = buildTool(ctx, script, "benchmark")
 	if err != nil {
 		return nil, err
 	}

@@ -18,7 +18,7 @@ type etcdComparison struct {
 	duration time.Duration
 }
 
-// comparisonKeys is at least one key for each client.
+// comparisonKeys is large enough to give each client at least one key.
 const comparisonKeys = 300
 
 var comparisonClients = []int{1, 16, 64, 256}
@@ -30,21 +30,21 @@ func compareWithEtcd(ctx context.Context, b *bench) error {
 		return err
 	}
 	defer etcd.stop()
-	inside, err := startNodeCluster(ctx, filepath.Join(b.dir, "inside"), b.heartbeat)
+	inProcess, err := startNodeCluster(ctx, filepath.Join(b.dir, "inside"), b.heartbeat)
 	if err != nil {
 		return err
 	}
-	defer inside.stop()
-	leader, err := inside.leader(ctx)
+	defer inProcess.stop()
+	leader, err := inProcess.leader(ctx)
 	if err != nil {
 		return err
 	}
-	create := nodeRequest{Op: "create-keys", Servers: inside.servers, Keys: comparisonKeys}
+	create := nodeRequest{Op: "create-keys", Servers: inProcess.servers, Keys: comparisonKeys}
 	if _, err := leader.call(create); err != nil {
 		return err
 	}
 	return b.withPool(ctx, func(c *localCluster) ([]figure, error) {
-		e := &etcdComparison{etcd: etcd, nodes: inside, local: c, duration: b.duration}
+		e := &etcdComparison{etcd: etcd, nodes: inProcess, local: c, duration: b.duration}
 		figures, err := e.loads(ctx, b.rounds)
 		if err != nil {
 			return figures, err
@@ -85,10 +85,10 @@ func (e *etcdComparison) loads(ctx context.Context, rounds int) ([]figure, error
 		},
 	}
 	var all []figure
-	for _, turns := range kinds {
+	for _, loads := range kinds {
 		for _, clients := range comparisonClients {
 			logProgress("  " + format.Plural(clients, "client"))
-			figures, err := inTurns(ctx, turns, clients, rounds)
+			figures, err := inTurns(ctx, loads, clients, rounds)
 			all = append(all, figures...)
 			if err != nil {
 				return all, err
@@ -100,18 +100,18 @@ func (e *etcdComparison) loads(ctx context.Context, rounds int) ([]figure, error
 
 // inTurns alternates between the loads, rounds times each. A figure is the median of its
 // runs; OfEtcd is relative to the first load, which is etcd's.
-func inTurns(ctx context.Context, turns []loadFunc, clients, rounds int) ([]figure, error) {
-	runs := make([][]figure, len(turns))
+func inTurns(ctx context.Context, loads []loadFunc, clients, rounds int) ([]figure, error) {
+	runs := make([][]figure, len(loads))
 	for range rounds {
-		for i, t := range turns {
-			f, err := retryLoad(ctx, t, clients)
+		for i, load := range loads {
+			f, err := retryLoad(ctx, load, clients)
 			if err != nil {
 				return nil, err
 			}
 			runs[i] = append(runs[i], f)
 		}
 	}
-	figures := make([]figure, len(turns))
+	figures := make([]figure, len(loads))
 	for i, r := range runs {
 		slices.SortFunc(r, func(a, b figure) int { return int(a.Value - b.Value) })
 		figures[i] = r[len(r)/2]
@@ -122,10 +122,10 @@ func inTurns(ctx context.Context, turns []loadFunc, clients, rounds int) ([]figu
 
 // retryLoad repeats a load that failed, usually because a busy machine caused a leader
 // election, which is not what is measured.
-func retryLoad(ctx context.Context, t loadFunc, clients int) (figure, error) {
+func retryLoad(ctx context.Context, load loadFunc, clients int) (figure, error) {
 	const attempts = 3
 	for i := 1; ; i++ {
-		f, err := t(ctx, clients)
+		f, err := load(ctx, clients)
 		if err == nil || i == attempts || ctx.Err() != nil {
 			return f, err
 		}

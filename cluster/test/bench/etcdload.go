@@ -35,7 +35,7 @@ func (c *etcdCluster) run(ctx context.Context, name string, clients, total int, 
 		"--clients", strconv.Itoa(clients), "--conns", strconv.Itoa(conns),
 	}, args...)
 	//nolint:gosec // a pinned tool
-	out, err := exec.CommandContext(ctx, c.load, append(all, "--total", strconv.Itoa(total))...).CombinedOutput()
+	out, err := exec.CommandContext(ctx, c.generator, append(all, "--total", strconv.Itoa(total))...).CombinedOutput()
 	if err != nil {
 		return figure{}, fmt.Errorf("%w: load of %s: %w: %s", errEtcd, name, err, out)
 	}

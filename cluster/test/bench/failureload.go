@@ -15,9 +15,9 @@ import (
 const (
 	// loadBefore is the time for which pods attest before a failure begins.
 	loadBefore = 250 * time.Millisecond
-	// blockPatience is the time after which a pod no longer repeats its request for a block.
-	blockPatience   = 10 * time.Second
-	blockRetryPause = 50 * time.Millisecond
+	// blockRetryTimeout is the time after which a pod no longer repeats its request for a block.
+	blockRetryTimeout = 10 * time.Second
+	blockRetryPause   = 50 * time.Millisecond
 )
 
 // failure is something that happens to a linkedCluster while pods sign.
@@ -33,23 +33,25 @@ type failure struct {
 // failureRuns collects the results of all runs of one failure.
 type failureRuns struct {
 	// atLeader and atFollowers have one value for each run: the time from the failure until the
-	// last of those pods had its block.
+	// last pod had its block signed. atLeader covers the pods whose proxy was connected to the
+	// leader, and atFollowers the other pods.
 	atLeader, atFollowers []time.Duration
-	// attestations has the slowest one of each run.
+	// attestations has the latency of the slowest attestation of each run.
 	attestations []time.Duration
 	elections    int64
 
 	mu       sync.Mutex
 	requests int
 	failed   int
-	first    error
-	// unsigned counts the blocks without a signature after blockPatience.
+	firstErr error
+	// unsigned counts the blocks without a signature after blockRetryTimeout.
 	unsigned int
 }
 
 // beginHistories signs a block with each key, for the first slot of the coming attestations. The
-// low watermark of an imported key is set at its first request, by cluster time. That time stops
-// during each failure, so a later watermark would cover these attestations.
+// low watermark of an imported key is set at its first request, by cluster time. Cluster time stops
+// during each failure, so a watermark that was set later would make the signer refuse these
+// attestations.
 func (c *linkedCluster) beginHistories(ctx context.Context) error {
 	block := c.votes.chain.Block((c.votes.epoch+1)*slotsPerEpoch, 0)
 	list := make([]duty, len(c.votes.keys))
@@ -62,7 +64,7 @@ func (c *linkedCluster) beginHistories(ctx context.Context) error {
 	return nil
 }
 
-// repeat lets the failure happen several times, each time to a healthy cluster.
+// repeat injects the failure several times, each time into a healthy cluster.
 func (c *linkedCluster) repeat(ctx context.Context, f failure, runs int) (*failureRuns, error) {
 	results := &failureRuns{}
 	before, err := c.awaitStable(ctx)
@@ -79,21 +81,21 @@ func (c *linkedCluster) repeat(ctx context.Context, f failure, runs int) (*failu
 		return nil, err
 	}
 	results.elections = after.term - before.term
-	if results.first != nil {
-		logProgress(fmt.Sprintf("  %s: not signed: %d, such as %v", f.name, results.failed, results.first))
+	if results.firstErr != nil {
+		logProgress(fmt.Sprintf("  %s: not signed: %d, such as %v", f.name, results.failed, results.firstErr))
 	}
 	return results, nil
 }
 
 func (c *linkedCluster) runOnce(ctx context.Context, f failure, results *failureRuns) error {
-	// Pods attest at the rate that their keys have: once for each key in an epoch.
+	// Pods attest at the real rate: once per key and epoch.
 	period := loadBefore + f.load
 	due := len(c.votes.keys) * int(period) / int(slotsPerEpoch*secondsPerSlot*time.Second)
 	list, err := c.votes.take(ctx, max(due, len(c.proxies)))
 	if err != nil {
 		return err
 	}
-	now, err := c.awaitStable(ctx)
+	stable, err := c.awaitStable(ctx)
 	if err != nil {
 		return err
 	}
@@ -112,11 +114,11 @@ func (c *linkedCluster) runOnce(ctx context.Context, f failure, results *failure
 	})
 	time.Sleep(loadBefore)
 	begin := time.Now()
-	heal, err := f.fault(now.leader).Inject(ctx)
+	heal, err := f.fault(stable.leader).Inject(ctx)
 	if err != nil {
 		return err
 	}
-	atLeader, atFollowers := c.proposeAll(ctx, list[:len(c.proxies)], now.leader, begin, results)
+	atLeader, atFollowers := c.proposeAll(ctx, list[:len(c.proxies)], stable.leader, begin, results)
 	results.atLeader = append(results.atLeader, atLeader)
 	results.atFollowers = append(results.atFollowers, atFollowers)
 	load.Wait()
@@ -133,7 +135,7 @@ func (c *linkedCluster) proposeAll(
 	var all sync.WaitGroup
 	for i, key := range keys {
 		all.Go(func() {
-			c.propose(ctx, key.validatorKey, begin.Add(blockPatience), results)
+			c.propose(ctx, key.validatorKey, begin.Add(blockRetryTimeout), results)
 			took[i] = time.Since(begin)
 		})
 	}
@@ -152,8 +154,8 @@ func (c *linkedCluster) proposeAll(
 // propose repeats the request for a block until it is signed or the deadline has passed. Every
 // attempt counts as a request.
 func (c *linkedCluster) propose(ctx context.Context, key validatorKey, deadline time.Time, results *failureRuns) {
-	// The first slot of an epoch is left out: a node would sign a repetition of the block of
-	// beginHistories without the leader.
+	// Skip the first slot of an epoch. beginHistories may have signed that block already, and a
+	// node signs a repeated block without asking the leader.
 	slot := max(c.votes.slot, c.votes.epoch*slotsPerEpoch+1)
 	block := duty{validatorKey: key, message: c.votes.chain.Block(slot, 0)}
 	for ctx.Err() == nil && time.Now().Before(deadline) {
@@ -170,12 +172,12 @@ func (c *linkedCluster) propose(ctx context.Context, key validatorKey, deadline 
 	results.unsigned++
 }
 
-func (r *failureRuns) count(requests, failed int, first error) {
+func (r *failureRuns) count(requests, failed int, firstErr error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.requests += requests
 	r.failed += failed
-	r.first = cmp.Or(r.first, first)
+	r.firstErr = cmp.Or(r.firstErr, firstErr)
 }
 
 // figures returns the figures of all runs.
@@ -203,7 +205,7 @@ func (r *failureRuns) figures(name string) []figure {
 	if r.unsigned > 0 {
 		figures = append(figures, figure{
 			Name: fmt.Sprintf("%s: blocks still unsigned after %s, so the times above are too short",
-				name, blockPatience),
+				name, blockRetryTimeout),
 			Unit: "blocks", Value: float64(r.unsigned), Runs: runs,
 		})
 	}

@@ -11,13 +11,14 @@ import (
 )
 
 const (
-	// failureKeys is few, because these sections measure timeouts and not the processors.
+	// failureKeys is small, because these sections measure timeouts and not processor speed.
 	failureKeys = 3000
-	// outageLoad covers the replacement of a leader, and stallLoad a stall and what follows it.
+	// outageLoad and stallLoad are durations of the load. outageLoad is long enough to replace a
+	// leader, and stallLoad covers a stall and the recovery from it.
 	outageLoad = 2 * time.Second
 	stallLoad  = 600 * time.Millisecond
 	// leaderStallLoad keeps the stalls apart. A leader that stalls twice within four heartbeat
-	// timeouts gives way on purpose.
+	// timeouts gives up its leadership on purpose.
 	leaderStallLoad = 4 * node.DefaultHeartbeatTimeout
 	stallTime       = 300 * time.Millisecond
 )
@@ -53,7 +54,7 @@ func measureStalls(ctx context.Context, b *bench) error {
 
 func followerOf(leader int) int { return (leader + 1) % linkedNodes }
 
-// measure repeats each failure. After an error it returns the figures of the earlier ones.
+// measure repeats each failure. After an error it returns the figures of the earlier failures.
 func (c *linkedCluster) measure(ctx context.Context, runs int, failures ...failure) (figures []figure, err error) {
 	for _, f := range failures {
 		results, err := c.repeat(ctx, f, runs)

@@ -43,7 +43,7 @@ func (c *localCluster) load(
 		return figure{}, err
 	}
 	l := &httpClients{host: strings.TrimPrefix(leader.API, "http://"), token: c.token}
-	// etcd's generator also creates its clients before the time counts
+	// Connect before the measurement starts, as etcd's load generator does.
 	conns := make([]net.Conn, clients)
 	for i := range conns {
 		conns[i], err = new(net.Dialer).DialContext(ctx, "tcp", l.host)

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// keepLogs moves the log files of a run to a folder beside the run's own, which is too large to
-// keep.
+// keepLogs moves the log files of a run to a folder beside the run's folder, because the run's
+// folder is too large to keep.
 func keepLogs(dir string) error {
 	kept := dir + "-logs"
 	if err := os.Mkdir(kept, 0o700); err != nil {
@@ -21,7 +21,7 @@ func keepLogs(dir string) error {
 		if err != nil {
 			return fmt.Errorf("keep the logs: %w", err)
 		}
-		// Databases name their write-ahead logs by numbers.
+		// Skip files whose name is only a number: these are the write-ahead logs of databases.
 		name, isLog := strings.CutSuffix(e.Name(), ".log")
 		isLog = isLog || name == "log"
 		if !isLog || e.IsDir() || strings.Trim(name, "0123456789") == "" {

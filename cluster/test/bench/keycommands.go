@@ -15,8 +15,8 @@ import (
 
 const (
 	benchPool = "main"
-	// keysOfHolder is the number of keys in each pod that has some.
-	keysOfHolder = 100
+	// keysPerHolder is the number of keys of each pod that holds keys.
+	keysPerHolder = 100
 	// sealedKeyBytes is the length of an encrypted secret key.
 	sealedKeyBytes = 64
 	quarantineMS   = 768_000
@@ -25,7 +25,8 @@ const (
 // keyCounts are the sizes of the clusters that are compared.
 var keyCounts = []int{10_000, 100_000}
 
-// keyCommands proposes commands for many keys, divided as the API and the controllers divide them.
+// keyCommands proposes commands for many keys, in batches of the same size as the API and the
+// controllers use.
 type keyCommands struct {
 	proposer
 
@@ -62,7 +63,7 @@ func (k keyCommands) inParts(size int, body func(part [][]byte) fsmpb.Body) (bod
 	return bodies
 }
 
-func each[T any](keys [][]byte, item func(pubkey []byte) T) (list []T) {
+func mapKeys[T any](keys [][]byte, item func(pubkey []byte) T) (list []T) {
 	for _, pubkey := range keys {
 		list = append(list, item(pubkey))
 	}
@@ -87,7 +88,7 @@ func (k keyCommands) imports() []fsmpb.Body {
 	sealed := make([]byte, sealedKeyBytes)
 	binary.BigEndian.PutUint32(sealed, 1) // the version of the data key
 	return k.inParts(keysPerCommand, func(part [][]byte) fsmpb.Body {
-		keys := each(part, func(pubkey []byte) *fsmpb.ImportedKey {
+		keys := mapKeys(part, func(pubkey []byte) *fsmpb.ImportedKey {
 			return &fsmpb.ImportedKey{Pubkey: pubkey, Sealed: sealed}
 		})
 		return &fsmpb.ImportKeys{Keys: keys, Pool: benchPool, ReadsChain: true}
@@ -100,7 +101,7 @@ func (k keyCommands) foundDeposits() []fsmpb.Body {
 
 func (k keyCommands) confirmations() []fsmpb.Body {
 	proof := &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "bench"}
-	return each(k.keys, func(pubkey []byte) fsmpb.Body {
+	return mapKeys(k.keys, func(pubkey []byte) fsmpb.Body {
 		return &fsmpb.ConfirmStopped{
 			Pubkey: pubkey,
 			Fence:  k.View().Key(pubkey).GetFence(),
@@ -110,23 +111,25 @@ func (k keyCommands) confirmations() []fsmpb.Body {
 	})
 }
 
-// endOfQuarantine also lets the time pass in which the signer refuses keys that another client had.
+// endOfQuarantine returns the ticks that advance cluster time past the quarantine. They also cover
+// the period in which the signer refuses keys that another client had before.
 func endOfQuarantine() []fsmpb.Body {
 	return slices.Repeat([]fsmpb.Body{&fsmpb.Tick{ElapsedMs: 5000}}, 2*quarantineMS/5000)
 }
 
 func (k keyCommands) signerAllocations() (bodies []fsmpb.Body) {
-	for i := range len(k.keys) / keysOfHolder {
+	for i := range len(k.keys) / keysPerHolder {
 		bodies = append(bodies, &fsmpb.AllocateToSigner{
 			Pod:  benchPod(fmt.Sprintf(holderName, i)),
-			Keys: keysOfHolder,
+			Keys: keysPerHolder,
 			Pool: benchPool,
 		})
 	}
 	return bodies
 }
 
-// attestations lets every key that a pod has attest in an epoch.
+// attestations returns the commands with which every key attests in an epoch, for the pod that
+// holds it.
 func (k keyCommands) attestations(epoch uint64, keysPerEntry int) []fsmpb.Body {
 	slot := epoch * slotsPerEpoch
 	vote := &fsmpb.SignedAttestation{Source: epoch - 1, Target: epoch, SigningRoot: pseudorandom(epoch, 32)}
@@ -143,8 +146,8 @@ func (k keyCommands) attestations(epoch uint64, keysPerEntry int) []fsmpb.Body {
 		}
 		return &fsmpb.DecideSignatures{
 			Requests: []*fsmpb.SigningRequest{request}, PresentSlot: slot, SlotsPerEpoch: slotsPerEpoch,
-			// so that the epochs in which another client had the keys have ended by the wall clock
-			// too
+			// With such short slots, the epochs in which another client had the keys have also
+			// ended by the wall clock.
 			SlotMs: 1,
 		}
 	})

@@ -28,7 +28,8 @@ func (l keystoreLoad) pod(round int) string {
 	return fmt.Sprintf("%s-%s-%d-%d", l.layout, l.kdf, l.keys, round)
 }
 
-// allocateArgs is the command that writes a pod's keystores to a folder of its name.
+// allocateArgs is the command that writes a pod's keystores to a folder that is named after the
+// pod.
 func (c *localCluster) allocateArgs(load keystoreLoad, pod string) []string {
 	return []string{
 		"allocate", "--quiet", "--namespace", "bench", "--pod", pod, "--pod-uid", pod + "-uid",
@@ -119,7 +120,7 @@ func (c *localCluster) measureAllocate(ctx context.Context, load keystoreLoad, r
 }
 
 // measureCommand runs a client command. It samples the memory, because the peak that Linux reports
-// for a child that has ended can be that of its parent. The memory is 0 without /proc.
+// for a child that has ended can be the parent's peak. The memory is 0 without /proc.
 func (c *localCluster) measureCommand(ctx context.Context, args []string) (cost commandCost, err error) {
 	cmd, err := c.command(ctx, args...)
 	if err != nil {

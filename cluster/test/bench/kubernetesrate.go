@@ -17,8 +17,8 @@ const (
 	rateConcurrency = 16 // as many pending CSRs as the cluster has
 )
 
-// kubernetesRate measures the highest rate at which this Kubernetes signs CSRs: n requests from
-// a program that stores nothing, sends several concurrently and has one watch for all.
+// kubernetesRate measures the highest rate at which this Kubernetes cluster signs CSRs. It sends n
+// requests, several at a time, stores nothing, and uses one watch for all of them.
 func (b *cloudBench) kubernetesRate(ctx context.Context, n int) (figure, error) {
 	ctx, cancel := context.WithTimeout(ctx, certificateTimeout)
 	defer cancel()

@@ -15,8 +15,8 @@ import (
 const (
 	largeKeysPerPod = 100
 	largeClients    = 64
-	// largeSeconds is the duration of the writes. The snapshot starts after 30 s, in which each
-	// node has collected garbage once: that delays writes too.
+	// largeSeconds is the duration of the writes. The snapshot starts after 30 s. Garbage
+	// collection also delays writes, and each node collects once within these 30 s.
 	largeSeconds = 50
 )
 
@@ -37,7 +37,7 @@ func measureLargeState(ctx context.Context, b *bench) error {
 	if err := saveLargeState(ctx, path, b.keys, largeKeysPerPod); err != nil {
 		return err
 	}
-	debug.FreeOSMemory() // the nodes need it
+	debug.FreeOSMemory() // The nodes need the memory.
 	size, err := c.startFromState(path)
 	if err != nil {
 		return err
@@ -64,12 +64,12 @@ func measureLargeState(ctx context.Context, b *bench) error {
 func (c *nodeCluster) memoryFigures(keys int, empty nodeResponse) ([]figure, error) {
 	var heap, rss []float64
 	for _, m := range c.members {
-		t, err := m.call(nodeRequest{Op: "memory"})
+		response, err := m.call(nodeRequest{Op: "memory"})
 		if err != nil {
 			return nil, err
 		}
-		heap = append(heap, t.Heap)
-		rss = append(rss, t.RSS)
+		heap = append(heap, response.Heap)
+		rss = append(rss, response.RSS)
 	}
 	name := fmt.Sprintf("%d keys: ", keys)
 	return []figure{
@@ -89,19 +89,23 @@ func (c *nodeCluster) snapshotFigures(ctx context.Context) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	t, err := leader.call(nodeRequest{
+	response, err := leader.call(nodeRequest{
 		Op: "load", Kind: loadWrites, Clients: largeClients, Seconds: largeSeconds, Snapshot: true,
 	})
 	if err != nil {
 		return nil, err
 	}
-	t.Figure.Name = "allocate, release in process with so many keys, a snapshot meanwhile, " +
+	response.Figure.Name = "allocate, release in process with so many keys, a snapshot meanwhile, " +
 		format.Plural(largeClients, "client")
 	return []figure{
-		t.Figure,
-		{Name: "snapshot of the leader under this load", Unit: "s", Value: t.SnapshotMs / 1000},
-		{Name: "longest time without an acknowledged write during the snapshot", Unit: "ms", Value: t.DuringSnapshotMs},
-		{Name: "the same in the 30 s before the snapshot", Unit: "ms", Value: t.BeforeSnapshotMs},
+		response.Figure,
+		{Name: "snapshot of the leader under this load", Unit: "s", Value: response.SnapshotMs / 1000},
+		{
+			Name:  "longest time without an acknowledged write during the snapshot",
+			Unit:  "ms",
+			Value: response.DuringSnapshotMs,
+		},
+		{Name: "the same in the 30 s before the snapshot", Unit: "ms", Value: response.BeforeSnapshotMs},
 	}, nil
 }
 
@@ -117,24 +121,25 @@ func (c *nodeCluster) restartFigures(ctx context.Context, keys int) ([]figure, e
 	if err := leader.start(); err != nil {
 		return nil, err
 	}
-	var t nodeResponse
+	var response nodeResponse
 	var opened time.Duration // a node answers once it has verified its data and read the snapshot
 	err = poll(ctx, startTimeout, func() bool {
-		t, err = leader.call(nodeRequest{Op: "status"})
+		response, err = leader.call(nodeRequest{Op: "status"})
 		opened = cmp.Or(opened, time.Since(begin))
-		return err == nil && t.Ready && t.Keys >= keys
+		return err == nil && response.Ready && response.Keys >= keys
 	})
 	if err != nil {
-		return nil, fmt.Errorf("%w: not ready again, with %d keys, %s: %w", errNode, t.Keys, t.NotReady, err)
+		return nil, fmt.Errorf("%w: not ready again, with %d keys, %s: %w",
+			errNode, response.Keys, response.NotReady, err)
 	}
 	took := time.Since(begin).Seconds()
-	t, err = leader.call(nodeRequest{Op: "memory"})
+	response, err = leader.call(nodeRequest{Op: "memory"})
 	if err != nil {
 		return nil, err
 	}
 	return []figure{
 		{Name: "kill -9 of this node to its being ready again", Unit: "s", Value: took, Runs: 1},
 		{Name: "of that, to verify the data and read the snapshot", Unit: "s", Value: opened.Seconds(), Runs: 1},
-		{Name: "live heap of this node then", Unit: "MiB", Value: t.Heap},
+		{Name: "live heap of this node then", Unit: "MiB", Value: response.Heap},
 	}, nil
 }

@@ -18,57 +18,57 @@ import (
 )
 
 const (
-	stateTerm       = 1
-	pendingPart     = 100 // one in 100 keys has a pending deposit
-	quarantinedPart = 20  // one in 20 pods ended without proof: its keys are quarantined
-	snapshotVersion = 1   // format version of the Raft library's snapshots
+	stateTerm        = 1
+	pendingOneIn     = 100 // one in 100 keys has a pending deposit
+	quarantinedOneIn = 20  // one in 20 pods ended without proof: its keys are quarantined
+	snapshotVersion  = 1   // format version of the Raft library's snapshots
 )
 
 // largeState creates a state by applying the commands of a real cluster. Pods with keysPerPod keys
-// each hold nine tenths of the keys; one in quarantinedPart of these pods then ends without proof.
-// One in pendingPart of the keys has a pending deposit. The other keys are in the pool.
+// each hold nine tenths of the keys; one in quarantinedOneIn of these pods then ends without proof.
+// One in pendingOneIn of the keys has a pending deposit. The other keys are free.
 func largeState(ctx context.Context, keys, keysPerPod int) (*fsmtest.State, error) {
-	l := fsmtest.New("6b1f6f0e-2f0a-4c3e-9d57-0f4c1f6f0a11")
-	l.Clock = func() int64 { return 1_700_000_000_000 }
-	l.RaiseFeatureLevel()
-	if err := initState(ctx, l); err != nil {
+	state := fsmtest.New("6b1f6f0e-2f0a-4c3e-9d57-0f4c1f6f0a11")
+	state.Clock = func() int64 { return 1_700_000_000_000 }
+	state.RaiseFeatureLevel()
+	if err := initState(ctx, state); err != nil {
 		return nil, err
 	}
-	pending := keys / pendingPart
-	if err := allocateNewKeys(ctx, l, keys-pending, keysPerPod); err != nil {
+	pending := keys / pendingOneIn
+	if err := allocateNewKeys(ctx, state, keys-pending, keysPerPod); err != nil {
 		return nil, err
 	}
 	for from := 0; from < pending; from += keysPerCommand {
 		pod := fmt.Sprintf("pending-%d", from)
 		//nolint:gosec // at most 1000
-		if err := errors.Join(apply(ctx, l, allocation(pod, uint32(min(keysPerCommand, pending-from)))),
-			generateMissingKeys(ctx, l)); err != nil {
+		if err := errors.Join(apply(ctx, state, allocation(pod, uint32(min(keysPerCommand, pending-from)))),
+			generateMissingKeys(ctx, state)); err != nil {
 			return nil, err
 		}
-		if _, err := signPlanned(ctx, l); err != nil {
+		if _, err := signPlanned(ctx, state); err != nil {
 			return nil, err
 		}
 	}
-	if err := releaseWithoutProof(ctx, l, quarantinedPart); err != nil {
+	if err := releaseWithoutProof(ctx, state, quarantinedOneIn); err != nil {
 		return nil, err
 	}
-	return l, releaseToPool(ctx, l, keys)
+	return state, releaseToPool(ctx, state, keys)
 }
 
-// releaseWithoutProof ends every part-th allocation without proof of termination.
-func releaseWithoutProof(ctx context.Context, l *fsmtest.State, part int) error {
+// releaseWithoutProof ends one in every oneIn allocations without proof of termination.
+func releaseWithoutProof(ctx context.Context, state *fsmtest.State, oneIn int) error {
 	var releases []*fsmpb.Command
 	n := 0
-	for a := range l.View().Allocations() {
+	for a := range state.View().Allocations() {
 		n++
-		if n%part == 0 {
+		if n%oneIn == 0 {
 			c := releaseOf(a.GetPod().GetName(), a.GetFence())
 			c.GetRelease().Proof = nil
 			releases = append(releases, c)
 		}
 	}
 	for _, c := range releases {
-		if err := apply(ctx, l, c); err != nil {
+		if err := apply(ctx, state, c); err != nil {
 			return err
 		}
 	}
@@ -81,19 +81,19 @@ func saveLargeState(ctx context.Context, path string, keys, keysPerPod int) (err
 	if _, err := os.Stat(path); err == nil {
 		return nil
 	}
-	l, err := largeState(ctx, keys, keysPerPod)
+	state, err := largeState(ctx, keys, keysPerPod)
 	if err != nil {
 		return err
 	}
-	return saveState(l, path)
+	return saveState(state, path)
 }
 
-func saveState(l *fsmtest.State, path string) error {
+func saveState(state *fsmtest.State, path string) error {
 	f, err := os.Create(path + ".new")
 	if err != nil {
 		return fmt.Errorf("%w: %w", errState, err)
 	}
-	_, err = l.View().WriteTo(f)
+	_, err = state.View().WriteTo(f)
 	err = errors.Join(err, f.Close())
 	if err != nil {
 		return fmt.Errorf("%w: %w", errState, err)

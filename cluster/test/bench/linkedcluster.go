@@ -28,9 +28,9 @@ type linkedCluster struct {
 	faults.Cluster
 	validatorPods
 
-	// disks is empty, or has one for each node.
+	// disks is empty, or has one disk for each node.
 	disks []*faults.LoopDisk
-	// members has a client for each node, which asks no other node.
+	// members has one client for each node. Each client talks only to its own node.
 	members []*client.Client
 	// cleanups undo the steps of start, last first.
 	cleanups []func() error
@@ -105,7 +105,7 @@ func (c *linkedCluster) startNodes(ctx context.Context, dir string, loopDisks bo
 	return c.Start(ctx, ledger.ChainOf(c.Nodes), append(flags, "--audit-file=")...)
 }
 
-// connect creates the clients of the members, and returns one for the whole cluster.
+// connect creates the clients of the members, and returns a client for the whole cluster.
 func (c *linkedCluster) connect(ctx context.Context) (*client.Client, error) {
 	config := client.Config{TokenFile: c.Nodes.AdminToken(), CAFile: c.Nodes.CA()}
 	for _, server := range c.Nodes.APIs() {
@@ -139,17 +139,17 @@ type leadership struct {
 }
 
 // awaitStable waits until all nodes are ready and follow the same leader.
-func (c *linkedCluster) awaitStable(ctx context.Context) (now leadership, err error) {
+func (c *linkedCluster) awaitStable(ctx context.Context) (current leadership, err error) {
 	err = poll(ctx, rejoinTimeout, func() bool {
 		var agreed bool
-		now, agreed = c.agreement(ctx)
+		current, agreed = c.agreement(ctx)
 		return agreed
 	})
 	if err != nil {
-		return now, fmt.Errorf("wait until all nodes are ready and follow one leader: %w",
+		return current, fmt.Errorf("wait until all nodes are ready and follow one leader: %w",
 			errors.Join(err, c.Nodes.AwaitReady(ctx)))
 	}
-	return now, nil
+	return current, nil
 }
 
 func (c *linkedCluster) agreement(ctx context.Context) (_ leadership, agreed bool) {

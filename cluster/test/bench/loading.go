@@ -94,8 +94,8 @@ func loadInLodestar(ctx context.Context, lodestar, dir string, keys int) (time.D
 	cmd := exec.CommandContext(ctx, "node", lodestar, "validator", "--beaconNodes", "http://"+beacon.Addr().String(),
 		"--keystoresDir", filepath.Join(dir, "keystores"),
 		"--secretsDir", filepath.Join(dir, "secrets"), "--dataDir", dir+"-data")
-	// The packages are installed without a compiler. This selects JavaScript in a library that only
-	// peer discovery calls.
+	// The packages are installed without a compiler. NODE_BACKEND selects the JavaScript
+	// implementation of a library that only peer discovery calls.
 	cmd.Env = append(os.Environ(), "NODE_BACKEND=js")
 	log, err := cmd.StdoutPipe()
 	if err != nil {

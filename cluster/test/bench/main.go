@@ -122,7 +122,7 @@ func run(ctx context.Context, o options, out io.Writer) (err error) {
 	}
 	b := &bench{options: o}
 	defer func() {
-		if err != nil || b.troubled {
+		if err != nil || b.hadProblems {
 			err = errors.Join(err, keepLogs(dir))
 		}
 		_ = os.RemoveAll(dir)

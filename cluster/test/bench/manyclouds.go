@@ -28,14 +28,15 @@ const (
 	drifts          = 3
 )
 
-// manyClouds has live clouds in a Kubernetes.
+// manyClouds measures changes to logical clouds that are instantiated in a Kubernetes cluster.
 type manyClouds struct {
 	cloudBench
 	kube  kubernetes.Interface
 	names []string
 }
 
-// measureManyClouds changes the clouds of one API server, then adds the others.
+// measureManyClouds measures changes to the clouds of one API server. It then adds the other API
+// servers, and measures the processor time of the idle leader.
 func measureManyClouds(ctx context.Context, b *bench) (err error) {
 	c, err := startCluster(ctx, b.bin, filepath.Join(b.dir, "many-clouds"))
 	if err != nil {
@@ -49,9 +50,9 @@ func measureManyClouds(ctx context.Context, b *bench) (err error) {
 	}
 	for i := range b.apiServers {
 		name := "k" + strconv.Itoa(i)
-		k, failed := local.StartKubernetes(ctx, b.kubernetes, filepath.Join(c.Dir, name))
-		if failed != nil {
-			return failed
+		k, startErr := local.StartKubernetes(ctx, b.kubernetes, filepath.Join(c.Dir, name))
+		if startErr != nil {
+			return startErr
 		}
 		defer func() { err = errors.Join(err, k.Close(ctx)) }()
 		if i == 0 {
@@ -101,10 +102,10 @@ func (m *manyClouds) measureChanges(ctx context.Context, kubeconfig []byte) (fig
 		return nil, err
 	}
 	for _, step := range []struct {
-		what  string
-		names []string
-		do    func(context.Context, string) error
-		rest  time.Duration // before each
+		what        string
+		names       []string
+		do          func(context.Context, string) error
+		pauseBefore time.Duration // for each name
 	}{
 		{"delete a permission and update, until its binding is gone", m.names[:withdrawals], m.withdraw, 0},
 		{"a binding that another party deleted, until it is back", m.names[withdrawals:][:drifts], m.drift, settleFor},
@@ -114,7 +115,7 @@ func (m *manyClouds) measureChanges(ctx context.Context, kubeconfig []byte) (fig
 	} {
 		var took []time.Duration
 		for _, name := range step.names {
-			time.Sleep(step.rest)
+			time.Sleep(step.pauseBefore)
 			begin := time.Now()
 			if err := step.do(ctx, name); err != nil {
 				return nil, fmt.Errorf("%s: %w", step.what, err)

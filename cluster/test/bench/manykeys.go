@@ -76,9 +76,9 @@ func (k keyCommands) step(name string, body func(part [][]byte) fsmpb.Body) keyS
 	return keyStep{name, func() []fsmpb.Body { return k.inParts(keysPerPart, body) }}
 }
 
-// podWaits and podLeaves have no name, so they are not measured. The pod waits whenever its pool
-// has no free keys.
-var podWaits = fixedStep("", &fsmpb.Allocate{Pod: benchPod("waiting"), Keys: keysOfHolder, Pool: benchPool})
+// podWaits and podLeaves have no name, so they are not measured. podWaits requests keys for a pod,
+// which then waits for as long as its pool has no free keys.
+var podWaits = fixedStep("", &fsmpb.Allocate{Pod: benchPod("waiting"), Keys: keysPerHolder, Pool: benchPool})
 
 func (k keyCommands) podLeaves() keyStep {
 	return keyStep{"", func() []fsmpb.Body {
@@ -88,9 +88,9 @@ func (k keyCommands) podLeaves() keyStep {
 
 func lifeOfImportedKeys(k keyCommands) []keyStep {
 	pause := func(part [][]byte) fsmpb.Body {
-		return &fsmpb.PauseSigning{Targets: each(part, fsm.KeyTarget), Reason: "bench"}
+		return &fsmpb.PauseSigning{Targets: mapKeys(part, fsm.KeyTarget), Reason: "bench"}
 	}
-	resume := func(part [][]byte) fsmpb.Body { return &fsmpb.ResumeSigning{Targets: each(part, fsm.KeyTarget)} }
+	resume := func(part [][]byte) fsmpb.Body { return &fsmpb.ResumeSigning{Targets: mapKeys(part, fsm.KeyTarget)} }
 	return []keyStep{
 		podWaits,
 		{"import", k.imports},
@@ -107,7 +107,7 @@ func lifeOfImportedKeys(k keyCommands) []keyStep {
 		{"", endOfQuarantine},
 		{"allocate to signers", k.signerAllocations},
 		podWaits,
-		{"attest", func() []fsmpb.Body { return k.attestations(100, keysOfHolder) }},
+		{"attest", func() []fsmpb.Body { return k.attestations(100, keysPerHolder) }},
 		{"release signers", k.releases},
 		k.podLeaves(),
 		{"allocate keystores", k.keystoreAllocations},
@@ -124,6 +124,7 @@ func lifeOfImportedKeys(k keyCommands) []keyStep {
 	}
 }
 
+// lifeOfOfferedKeys covers keys that the cluster generates and another party pays for.
 func lifeOfOfferedKeys(k keyCommands) []keyStep {
 	next := uint64(fsm.FirstOfferedIndex)
 	stake := &fsmpb.Stake{
@@ -150,7 +151,7 @@ func lifeOfOfferedKeys(k keyCommands) []keyStep {
 			return offer
 		}),
 		k.step("accept deposits", func(part [][]byte) fsmpb.Body {
-			return &fsmpb.ObserveOffers{Found: each(part, found)}
+			return &fsmpb.ObserveOffers{Found: mapKeys(part, found)}
 		}),
 		k.step("retire", func(part [][]byte) fsmpb.Body {
 			return &fsmpb.RetireKeys{Pubkeys: part, Reason: fsm.RetiredExited}
@@ -195,24 +196,24 @@ func lifeOfPaidKeys(k keyCommands) []keyStep {
 }
 
 func importHistories(part [][]byte) fsmpb.Body {
-	return &fsmpb.ImportHistory{Histories: each(part, func(pubkey []byte) *fsmpb.SigningHistory {
+	return &fsmpb.ImportHistory{Histories: mapKeys(part, func(pubkey []byte) *fsmpb.SigningHistory {
 		return &fsmpb.SigningHistory{Pubkey: pubkey, Attestation: &fsmpb.SignedAttestation{Source: 1, Target: 2}}
 	})}
 }
 
 func observeValidators(part [][]byte) fsmpb.Body {
-	return &fsmpb.ObserveValidators{Validators: each(part, func(pubkey []byte) *fsmpb.Validator {
+	return &fsmpb.ObserveValidators{Validators: mapKeys(part, func(pubkey []byte) *fsmpb.Validator {
 		return &fsmpb.Validator{Pubkey: pubkey, Status: "active_ongoing", EffectiveBalanceGwei: stakeGwei}
 	})}
 }
 
 func allowExits(part [][]byte) fsmpb.Body {
-	exits := each(part, func(pubkey []byte) *fsmpb.AllowExits_Exit { return &fsmpb.AllowExits_Exit{Pubkey: pubkey} })
+	exits := mapKeys(part, func(pubkey []byte) *fsmpb.AllowExits_Exit { return &fsmpb.AllowExits_Exit{Pubkey: pubkey} })
 	return &fsmpb.AllowExits{Exits: exits, MaxPerDay: 1 << 20}
 }
 
 func (k keyCommands) reencrypt(part [][]byte) fsmpb.Body {
-	return &fsmpb.Reseal{Records: each(part, func(pubkey []byte) *fsmpb.Resealed {
+	return &fsmpb.Reseal{Records: mapKeys(part, func(pubkey []byte) *fsmpb.Resealed {
 		old := k.View().Key(pubkey).GetSealed()
 		sum := sha256.Sum256(old)
 		return &fsmpb.Resealed{Pubkey: pubkey, OldSha256: sum[:], Sealed: append(slices.Clone(old), 1)}
@@ -220,7 +221,7 @@ func (k keyCommands) reencrypt(part [][]byte) fsmpb.Body {
 }
 
 func (k keyCommands) waivers() []fsmpb.Body {
-	return each(k.keys, func(pubkey []byte) fsmpb.Body {
+	return mapKeys(k.keys, func(pubkey []byte) fsmpb.Body {
 		return &fsmpb.WaiveDeposit{Pubkey: pubkey, Fence: k.View().Key(pubkey).GetFence()}
 	})
 }

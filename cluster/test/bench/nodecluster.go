@@ -70,12 +70,12 @@ func startNodes(ctx context.Context, dir string, heartbeat time.Duration) (*node
 			c.stop()
 			return nil, err
 		}
-		t, err := m.call(nodeRequest{Op: "status"})
+		response, err := m.call(nodeRequest{Op: "status"})
 		if err != nil {
 			c.stop()
 			return nil, err
 		}
-		c.servers = append(c.servers, nodeServer{ID: t.ID, Address: address})
+		c.servers = append(c.servers, nodeServer{ID: response.ID, Address: address})
 	}
 	return c, nil
 }
@@ -101,26 +101,26 @@ func (m *nodeProcess) start() error {
 }
 
 // call sends a request to the process and waits for the response.
-func (m *nodeProcess) call(o nodeRequest) (nodeResponse, error) {
-	line, err := json.Marshal(o)
+func (m *nodeProcess) call(request nodeRequest) (nodeResponse, error) {
+	line, err := json.Marshal(request)
 	if err != nil {
 		return nodeResponse{}, fmt.Errorf("encode request: %w", err)
 	}
 	if _, err := m.in.Write(append(line, '\n')); err != nil {
-		return nodeResponse{}, fmt.Errorf("%w: %s: %w", errNode, o.Op, err)
+		return nodeResponse{}, fmt.Errorf("%w: %s: %w", errNode, request.Op, err)
 	}
-	response, err := m.out.ReadBytes('\n')
+	responseLine, err := m.out.ReadBytes('\n')
 	if err != nil {
-		return nodeResponse{}, fmt.Errorf("%w: %s: %w", errNode, o.Op, err)
+		return nodeResponse{}, fmt.Errorf("%w: %s: %w", errNode, request.Op, err)
 	}
-	var t nodeResponse
-	if err := json.Unmarshal(response, &t); err != nil {
-		return nodeResponse{}, fmt.Errorf("%w: %s: %w", errNode, o.Op, err)
+	var response nodeResponse
+	if err := json.Unmarshal(responseLine, &response); err != nil {
+		return nodeResponse{}, fmt.Errorf("%w: %s: %w", errNode, request.Op, err)
 	}
-	if t.Error != "" {
-		return t, fmt.Errorf("%w: %s: %s", errNode, o.Op, t.Error)
+	if response.Error != "" {
+		return response, fmt.Errorf("%w: %s: %s", errNode, request.Op, response.Error)
 	}
-	return t, nil
+	return response, nil
 }
 
 // stop closes the process's input, so that the node stops, or kills it.
@@ -166,10 +166,10 @@ func (c *nodeCluster) load(
 	if err != nil {
 		return figure{}, err
 	}
-	t, err := leader.call(nodeRequest{Op: "load", Kind: kind, Clients: clients, Seconds: duration.Seconds()})
+	response, err := leader.call(nodeRequest{Op: "load", Kind: kind, Clients: clients, Seconds: duration.Seconds()})
 	if err != nil {
 		return figure{}, err
 	}
-	t.Figure.Name = name + ", " + format.Plural(clients, "client")
-	return t.Figure, nil
+	response.Figure.Name = name + ", " + format.Plural(clients, "client")
+	return response.Figure, nil
 }

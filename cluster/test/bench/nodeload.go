@@ -24,19 +24,19 @@ const (
 
 // runNodeLoad runs clients within the node's process. For writes, an allocation and its release
 // count as two operations. With a snapshot, the clients continue until it is complete.
-func runNodeLoad(ctx context.Context, n *node.Node, o nodeRequest) (nodeResponse, error) {
+func runNodeLoad(ctx context.Context, n *node.Node, request nodeRequest) (nodeResponse, error) {
 	begin := time.Now()
-	length := time.Duration(o.Seconds * float64(time.Second))
+	length := time.Duration(request.Seconds * float64(time.Second))
 	var stopped atomic.Bool
 	var workers errgroup.Group
-	clients := make([]*nodeClient, o.Clients)
+	clients := make([]*nodeClient, request.Clients)
 	for i := range clients {
-		clients[i] = &nodeClient{node: n, begin: begin, stopped: &stopped, findsGaps: o.Snapshot}
-		workers.Go(func() error { return clients[i].work(ctx, o.Kind, fmt.Sprintf("load-%d", i)) })
+		clients[i] = &nodeClient{node: n, begin: begin, stopped: &stopped, findsGaps: request.Snapshot}
+		workers.Go(func() error { return clients[i].work(ctx, request.Kind, fmt.Sprintf("load-%d", i)) })
 	}
 	var from, to time.Duration // of the snapshot
 	var failure error
-	if o.Snapshot {
+	if request.Snapshot {
 		time.Sleep(length * 3 / 5)
 		from = time.Since(begin)
 		failure = n.Snapshot()
@@ -51,18 +51,18 @@ func runNodeLoad(ctx context.Context, n *node.Node, o nodeRequest) (nodeResponse
 		latencies = append(latencies, c.latencies...)
 		acknowledged = append(acknowledged, c.acknowledged...)
 	}
-	t := nodeResponse{Figure: rate("", "ops/s", latencies, took)}
-	if o.Snapshot {
+	response := nodeResponse{Figure: rate("", "ops/s", latencies, took)}
+	if request.Snapshot {
 		slices.Sort(acknowledged)
-		t.SnapshotMs = float64((to - from).Microseconds()) / 1000
-		t.DuringSnapshotMs = longestGap(acknowledged, from, to)
-		t.BeforeSnapshotMs = longestGap(acknowledged, 0, from)
+		response.SnapshotMs = float64((to - from).Microseconds()) / 1000
+		response.DuringSnapshotMs = longestGap(acknowledged, from, to)
+		response.BeforeSnapshotMs = longestGap(acknowledged, 0, from)
 	}
-	return t, failure
+	return response, failure
 }
 
-// nodeClient has results of its own: a shared list would stop all clients whenever it is copied to
-// grow.
+// nodeClient is one client of a load. Each client collects its own results, because a shared slice
+// would block all clients whenever it has to grow.
 type nodeClient struct {
 	node      *node.Node
 	begin     time.Time

@@ -49,7 +49,8 @@ type nodeResponse struct {
 	Heap     float64 `json:"heapMiB,omitempty"`
 	RSS      float64 `json:"rssMiB,omitempty"`
 	Figure   figure  `json:"figure"`
-	// Longest times without an acknowledged write.
+	// SnapshotMs is the duration of the snapshot. The other two fields are the longest times
+	// without an acknowledged write, before and during the snapshot.
 	BeforeSnapshotMs float64 `json:"longestMs,omitempty"`
 	SnapshotMs       float64 `json:"snapshotMs,omitempty"`
 	DuringSnapshotMs float64 `json:"inItMs,omitempty"`
@@ -108,28 +109,29 @@ func runNodeProcess(ctx context.Context, args []string) (err error) {
 	return in.Err()
 }
 
-func handle(ctx context.Context, n *node.Node, o nodeRequest) (nodeResponse, error) {
-	switch o.Op {
+func handle(ctx context.Context, n *node.Node, request nodeRequest) (nodeResponse, error) {
+	switch request.Op {
 	case "status":
 		return status(ctx, n), nil
 	case "bootstrap":
-		return nodeResponse{}, n.Bootstrap(voters(o.Servers))
+		return nodeResponse{}, n.Bootstrap(voters(request.Servers))
 	case "create-keys":
-		return nodeResponse{}, errors.Join(setMembers(ctx, n, o.Servers), createKeys(ctx, n, o.Keys, o.KeysPerPod))
+		return nodeResponse{}, errors.Join(setMembers(ctx, n, request.Servers),
+			createKeys(ctx, n, request.Keys, request.KeysPerPod))
 	case "set-members":
-		return nodeResponse{}, setMembers(ctx, n, o.Servers)
+		return nodeResponse{}, setMembers(ctx, n, request.Servers)
 	case "load":
-		return runNodeLoad(ctx, n, o)
+		return runNodeLoad(ctx, n, request)
 	case "import":
-		return nodeResponse{}, importAndAllocate(ctx, newKeyCommands(n, o.Keys))
+		return nodeResponse{}, importAndAllocate(ctx, newKeyCommands(n, request.Keys))
 	case "attest":
-		return nodeResponse{}, attestForever(ctx, newKeyCommands(n, o.Keys))
+		return nodeResponse{}, attestForever(ctx, newKeyCommands(n, request.Keys))
 	case "snapshot":
 		return nodeResponse{}, n.Snapshot()
 	case "memory":
 		return memory()
 	}
-	return nodeResponse{}, fmt.Errorf("%w: %s", errSection, o.Op)
+	return nodeResponse{}, fmt.Errorf("%w: %s", errSection, request.Op)
 }
 
 func voters(servers []nodeServer) []raft.Server {
@@ -141,17 +143,17 @@ func voters(servers []nodeServer) []raft.Server {
 }
 
 func status(ctx context.Context, n *node.Node) nodeResponse {
-	t := nodeResponse{ID: n.ID(), Leader: n.Barrier(ctx) == nil, Ready: true}
+	response := nodeResponse{ID: n.ID(), Leader: n.Barrier(ctx) == nil, Ready: true}
 	for _, c := range n.Checks() {
 		if !c.OK {
-			t.Ready = false
-			t.NotReady = c.Name + ": " + c.Detail
+			response.Ready = false
+			response.NotReady = c.Name + ": " + c.Detail
 		}
 	}
 	for _, count := range n.View().Meta().GetKeyCounts() {
-		t.Keys += int(count) //nolint:gosec // a count
+		response.Keys += int(count) //nolint:gosec // a count
 	}
-	return t
+	return response
 }
 
 // memory returns the live heap and the resident memory of this process.
@@ -164,7 +166,7 @@ func memory() (nodeResponse, error) {
 	return nodeResponse{Heap: float64(m.HeapAlloc) / (1 << 20), RSS: resident}, err
 }
 
-// residentMemory returns that of a process in MiB.
+// residentMemory returns the resident memory of a process in MiB.
 func residentMemory(pid int) (float64, error) {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {

@@ -15,15 +15,16 @@ import (
 const (
 	// overloadStep is the time between two groups of requests.
 	overloadStep = 100 * time.Millisecond
-	// overloadBacklog limits the unanswered requests to those of this time. A client that falls
-	// behind in reading its answers would otherwise spend all its time on new connections.
+	// overloadBacklog limits the number of unanswered requests to as many as are sent in this time.
+	// A client that falls behind in reading its answers would otherwise spend all its time on new
+	// connections.
 	overloadBacklog = 1500 * time.Millisecond
 )
 
 // measureOverload asks for more signatures than the cluster can make.
 func measureOverload(ctx context.Context, b *bench) error {
 	return withBuilds(ctx, b, "overload", func(all builds) error {
-		if err := b.add(measureApart(ctx, b, all)); err != nil {
+		if err := b.add(measureOnSeparateCores(ctx, b, all)); err != nil {
 			return err
 		}
 		return b.add(all.inTurns(func(s *shortEpochs) ([]figure, error) {
@@ -32,9 +33,9 @@ func measureOverload(ctx context.Context, b *bench) error {
 	})
 }
 
-// measureApart gives the nodes half of the cores, and the pods the other half. On shared cores, the
-// requests that the proxies refuse take processor time from the nodes.
-func measureApart(ctx context.Context, b *bench, all builds) (_ []figure, err error) {
+// measureOnSeparateCores gives the nodes half of the cores, and the pods the other half. On shared
+// cores, the requests that the proxies refuse take processor time from the nodes.
+func measureOnSeparateCores(ctx context.Context, b *bench, all builds) (_ []figure, err error) {
 	cores, _ := usableCores(ctx)
 	if len(cores) < 2 {
 		b.leftOut = append(b.leftOut, "overload of nodes with cores of their own, which needs taskset and two cores")
@@ -60,15 +61,15 @@ func measureApart(ctx context.Context, b *bench, all builds) (_ []figure, err er
 	})
 }
 
-// measure takes the highest rate before and after the overload, because the speed of a virtual
-// machine drifts within a minute.
+// measure overloads the cluster with twice its highest rate. It measures that rate both before and
+// after the overload, because the speed of a virtual machine drifts within a minute.
 func (s *shortEpochs) measure(ctx context.Context, name string) ([]figure, error) {
 	logProgress("  " + name + "the highest rate")
 	rateBefore, err := s.highestRate(ctx)
 	if err != nil {
 		return nil, err
 	}
-	before, err := s.cluster.termOfAll(ctx)
+	termBefore, err := s.cluster.highestTerm(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +87,7 @@ func (s *shortEpochs) measure(ctx context.Context, name string) ([]figure, error
 			logProgress(fmt.Sprintf("  the block of second %d took %s", second, took.Round(time.Millisecond)))
 		}
 	}
-	after, err := s.cluster.termOfAll(ctx)
+	termAfter, err := s.cluster.highestTerm(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -96,7 +97,7 @@ func (s *shortEpochs) measure(ctx context.Context, name string) ([]figure, error
 		return nil, err
 	}
 	highest := (rateBefore + rateAfter) / 2
-	s.troubled = s.troubled || after > before || blocks.Missed > 0
+	s.hadProblems = s.hadProblems || termAfter > termBefore || blocks.Missed > 0
 	return []figure{
 		{Name: name + "highest rate before it", Unit: "per second", Value: rateBefore},
 		{Name: name + "highest rate after it", Unit: "per second", Value: rateAfter},
@@ -111,12 +112,12 @@ func (s *shortEpochs) measure(ctx context.Context, name string) ([]figure, error
 			Value: float64(blocks.Missed),
 			Runs:  len(blocks.Latencies),
 		},
-		{Name: name + "elections", Unit: "terms", Value: float64(after - before)},
+		{Name: name + "elections", Unit: "terms", Value: float64(termAfter - termBefore)},
 	}, nil
 }
 
-// highestRate lets all keys attest again and again for half of a load's time, a slot's duties at a
-// time. The waits for another epoch do not count.
+// highestRate lets all keys attest again and again for half of loadTime, with as many concurrent
+// requests as a slot has duties. The time spent waiting for the next epoch does not count.
 func (s *shortEpochs) highestRate(ctx context.Context) (float64, error) {
 	var signed int
 	var took time.Duration
@@ -132,7 +133,7 @@ func (s *shortEpochs) highestRate(ctx context.Context) (float64, error) {
 		// On a slow machine, this load is an overload already, so the proxies refuse a part of it.
 		if errors.Is(err, errUnavailable) && pass.Runs > 0 {
 			logProgress("  failed requests do not count: " + err.Error())
-			s.troubled = true
+			s.hadProblems = true
 		} else if err != nil {
 			return 0, err
 		}
@@ -140,21 +141,21 @@ func (s *shortEpochs) highestRate(ctx context.Context) (float64, error) {
 	return float64(signed) / took.Seconds(), sleep.For(ctx, shortEpoch)
 }
 
-// flood asks for attestations at a rate, without waiting for the answers. It returns the rates that
-// it has reached until its last request.
+// flood asks for attestations at a rate, without waiting for the answers. It returns the rates of
+// requests and of signatures, measured up to its last request.
 func (s *shortEpochs) flood(ctx context.Context, perSecond float64) (asked, signed float64) {
 	var signatures atomic.Int64
 	defer s.conns.closeIdle()
 	var requests sync.WaitGroup
 	defer requests.Wait()
-	open := make(chan struct{}, int(perSecond*overloadBacklog.Seconds()))
+	unanswered := make(chan struct{}, int(perSecond*overloadBacklog.Seconds()))
 	begin := time.Now()
 	for end := overloadStep; end <= s.loadTime && ctx.Err() == nil; end += overloadStep {
 		for _, d := range s.next(int(perSecond * overloadStep.Seconds())) {
 			asked++
-			open <- struct{}{}
+			unanswered <- struct{}{}
 			requests.Go(func() {
-				defer func() { <-open }()
+				defer func() { <-unanswered }()
 				if s.conns.sign(ctx, d) == nil {
 					signatures.Add(1)
 				}

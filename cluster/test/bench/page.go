@@ -69,8 +69,8 @@ func measurePage(ctx context.Context, b *bench) error {
 	return b.add(p.costOfOpenPages(ctx))
 }
 
-// fill assigns keys to pods, and leaves one free. Only those of one pod are deposited, because
-// importing is faster. It returns an assigned key.
+// fill assigns keys to pods, and leaves one key free. Only the keys of one pod are deposited. The
+// others are imported, because importing is faster. It returns an assigned key.
 func (p *pageBench) fill(ctx context.Context, keys int) (pubkey string, err error) {
 	deposited := client.AllocateOptions{
 		Namespace: "team-0", Pod: "deposited", PodUID: "deposited-uid", Keys: pageKeysPerPod,
@@ -130,7 +130,8 @@ func (p *pageBench) toggleAllocation(ctx context.Context) error {
 	return p.api.Release(ctx, client.ReleaseOptions{Namespace: "bench", Pod: pod, Fence: status.Allocation.Fence})
 }
 
-// timeView measures up to the last byte, each time after a change.
+// timeView measures the time until the last byte of a view has arrived. It changes the state before
+// each request.
 func (p *pageBench) timeView(ctx context.Context, path string) ([]figure, error) {
 	tab, err := p.newPage(ctx)
 	if err != nil {
@@ -150,8 +151,8 @@ func (p *pageBench) timeView(ctx context.Context, path string) ([]figure, error)
 	return []figure{latency("page "+path, runs)}, nil
 }
 
-// inBrowser measures the size of the first view, and the time from a request to its row in
-// Chromium.
+// inBrowser measures the size of the first view, and the time from an allocation or a release until
+// Chromium shows the change.
 func (p *pageBench) inBrowser(ctx context.Context) ([]figure, error) {
 	tab, stop, err := browser.Start(ctx)
 	if err != nil {

@@ -101,7 +101,8 @@ func (o *openPage) refresh(ctx context.Context, path string, changed <-chan stru
 // over the views.
 func (p *pageBench) costOfOpenPages(ctx context.Context) (figures []figure, err error) {
 	for _, every := range []time.Duration{10 * time.Second, time.Second} {
-		// first: work left from the setup must not lower the result
+		// The run with pages comes first. Work left over from the setup would otherwise be added to
+		// the run without pages, and lower the difference.
 		with, err := p.leaderLoad(ctx, openPages, every)
 		if err != nil {
 			return nil, err

@@ -35,8 +35,8 @@ const (
 )
 
 // measurePods measures the time from deleting a pod until the state has the proof of its
-// termination. kwok simulates the pods. The cluster is a separate one, with this Kubernetes as
-// its witness.
+// termination. kwok simulates the pods. The Keysteward cluster takes its proofs from this
+// Kubernetes cluster (--witness=kubernetes).
 func measurePods(ctx context.Context, b *bench) (err error) {
 	k, err := local.StartKubernetes(ctx, b.kubernetes, filepath.Join(b.dir, "pods-kubernetes"))
 	if err != nil {
@@ -62,7 +62,7 @@ func measurePods(ctx context.Context, b *bench) (err error) {
 	return b.add(p.measure(ctx, b.options))
 }
 
-// startKwok starts kwok for a Kubernetes and returns a function that stops it.
+// startKwok starts kwok for a Kubernetes cluster and returns a function that stops it.
 func (b *bench) startKwok(ctx context.Context, k *local.Kubernetes) (func(), error) {
 	kwok, err := buildTool(ctx, b.tool, "kwok")
 	if err != nil {
@@ -90,7 +90,7 @@ func (b *bench) startKwok(ctx context.Context, k *local.Kubernetes) (func(), err
 	}, nil
 }
 
-// podBench is a cluster that watches the pods of a Kubernetes.
+// podBench is a cluster that watches the pods of a Kubernetes cluster.
 type podBench struct {
 	*localCluster
 
@@ -220,13 +220,13 @@ func (p *podBench) pending(ctx context.Context) int {
 // deleteAll deletes the pods that hold keys, one after the other, and returns the time from each
 // deletion to the end of its allocation.
 func (p *podBench) deleteAll(ctx context.Context, n int) ([]time.Duration, error) {
-	now := make(chan string)
+	deleted := make(chan string)
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
-		defer close(now)
+		defer close(deleted)
 		for i := range n {
 			select {
-			case now <- podName(i):
+			case deleted <- podName(i):
 			case <-ctx.Done():
 				return ctx.Err()
 			}
@@ -243,7 +243,7 @@ func (p *podBench) deleteAll(ctx context.Context, n int) ([]time.Duration, error
 	})
 	var took []time.Duration
 	g.Go(func() (err error) {
-		took, err = p.awaitEnds(ctx, now, n)
+		took, err = p.awaitEnds(ctx, deleted, n)
 		return err
 	})
 	return took, g.Wait()

@@ -13,8 +13,9 @@ import (
 // clockTick is the unit of processor time in /proc.
 const clockTick = 10 * time.Millisecond
 
-// processorTime is what this process, the others and their children have used. Unlike a rate it
-// hardly depends on other work on the machine. It is 0 without /proc.
+// processorTime returns the processor time used by this process, by the processes in others, and by
+// their children. Unlike a rate, it hardly depends on other work on the machine. It is 0 without
+// /proc.
 func processorTime(others ...int) time.Duration {
 	return processorTimeOf(slices.Concat(others, []int{os.Getpid()})...)
 }
@@ -43,15 +44,20 @@ func processorTimeOf(wanted ...int) time.Duration {
 }
 
 // costOf measures the processor time per operation of a load, in milliseconds.
-func costOf(name string, processes []int, load func() (figure, error)) (of, cost figure, err error) {
+func costOf(name string, processes []int, load func() (figure, error)) (measured, cost figure, err error) {
 	before := processorTime(processes...)
-	of, err = load()
+	measured, err = load()
 	took := processorTime(processes...) - before
-	cost = figure{Name: name, Unit: "ms", Value: took.Seconds() * 1000 / float64(max(1, of.Runs)), Runs: of.Runs}
-	return of, cost, err
+	cost = figure{
+		Name:  name,
+		Unit:  "ms",
+		Value: took.Seconds() * 1000 / float64(max(1, measured.Runs)),
+		Runs:  measured.Runs,
+	}
+	return measured, cost, err
 }
 
-// ownProcessorTime is what this process has used, more exactly than /proc has it.
+// ownProcessorTime returns the processor time used by this process. It is more precise than /proc.
 func ownProcessorTime() time.Duration {
 	var usage syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage)

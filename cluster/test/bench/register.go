@@ -136,8 +136,8 @@ func (c *localCluster) instantiate(ctx context.Context, leader leaderProcess, na
 	return c.post(ctx, leader.API+cloudsURL+"/"+name+"/instantiate", nil, http.StatusAccepted)
 }
 
-// await polls until the status of the cloud's only cluster satisfies reached. The reads are stale
-// ones: linearizable reads would delay the cluster's writes.
+// await polls until the status of the cloud's only cluster satisfies reached. It uses stale reads,
+// because linearizable reads would delay the cluster's writes.
 func (c *localCluster) await(
 	ctx context.Context,
 	leader leaderProcess,

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// oldEntries is the length of the log of a node that has signed for days, just before it
-	// deletes a part.
+	// oldEntries is the length of the log of a node that has signed for days, just before the node
+	// compacts the log.
 	oldEntries = 131_072 + 32_768
 	// entriesPerEpoch is the number of log entries that decide an epoch's attestations, if they are
 	// spread over a second of each slot.
@@ -95,8 +95,8 @@ func (n agedNode) restart(ctx context.Context) error {
 	return err
 }
 
-// age gives a stopped node a snapshot without keys, and the entries before it. A start verifies
-// them, but does not apply them.
+// age gives a stopped node a snapshot without keys, and the log entries that precede the snapshot.
+// At startup, the node verifies these entries but does not apply them.
 func (n agedNode) age(ctx context.Context, stateFile string, servers []nodeServer) error {
 	state := fsmtest.New("6b1f6f0e-2f0a-4c3e-9d57-0f4c1f6f0a11")
 	if err := initState(ctx, state); err != nil {
@@ -114,8 +114,8 @@ func (n agedNode) age(ctx context.Context, stateFile string, servers []nodeServe
 	if err != nil {
 		return err
 	}
-	const bytesBesideKeys = 200
-	data := make([]byte, bytesBesideKeys+keysPerEntry(n.keys)*(fsm.PubkeyLength+2))
+	const overheadBytes = 200
+	data := make([]byte, overheadBytes+keysPerEntry(n.keys)*(fsm.PubkeyLength+2))
 	var entries []*raft.Log
 	for index := range uint64(oldEntries) {
 		entries = append(entries, &raft.Log{Index: index + 1, Term: stateTerm, Data: data})
@@ -128,8 +128,8 @@ func (n agedNode) age(ctx context.Context, stateFile string, servers []nodeServe
 
 func keysPerEntry(keys int) int { return keys/entriesPerEpoch + 1 }
 
-// attestUntilSnapshot kills the node at the worst moment: it has begun a snapshot of its own
-// accord, and not finished it.
+// attestUntilSnapshot kills the node at the worst moment: the node has started an automatic
+// snapshot, and has not finished it.
 func (n agedNode) attestUntilSnapshot(ctx context.Context) error {
 	if err := n.do("snapshot"); err != nil {
 		return err
@@ -171,8 +171,8 @@ func importAndAllocate(ctx context.Context, k keyCommands) error {
 	return nil
 }
 
-// attestForever runs in the node's process. Its first epoch is later than any before the last
-// restart.
+// attestForever runs in the node's process. Its first epoch is later than every epoch that it used
+// before the last restart.
 func attestForever(ctx context.Context, k keyCommands) error {
 	for epoch := k.View().Meta().GetAppliedIndex(); ; epoch++ {
 		if err := k.send(ctx, k.attestations(epoch, keysPerEntry(len(k.keys)))...); err != nil {

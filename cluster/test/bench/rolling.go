@@ -28,8 +28,8 @@ type rollingLoad struct {
 	failed error
 }
 
-// measureRolling restarts the nodes one after the other, as a StatefulSet does: the next one
-// when the last one is ready.
+// measureRolling restarts the nodes one after the other, as a StatefulSet does: each node is
+// stopped once the previous node is ready again.
 func (c *localCluster) measureRolling(ctx context.Context) ([]figure, error) {
 	f, err := c.ReadFile()
 	if err != nil {
@@ -154,11 +154,11 @@ func (c *localCluster) restart(ctx context.Context, i int) error {
 	}
 	return poll(ctx, rejoinTimeout, func() bool {
 		var ready wire.Readiness
-		now, err := c.ReadFile()
-		if err != nil || now.Nodes[i].PID == pid {
+		current, err := c.ReadFile()
+		if err != nil || current.Nodes[i].PID == pid {
 			return false
 		}
-		code, err := c.call(ctx, http.MethodGet, now.Nodes[i].API+"/readyz", nil, &ready)
+		code, err := c.call(ctx, http.MethodGet, current.Nodes[i].API+"/readyz", nil, &ready)
 		return err == nil && code == http.StatusOK && ready.Ready
 	})
 }

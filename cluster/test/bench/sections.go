@@ -20,21 +20,21 @@ type bench struct {
 	figures []figure
 	// leftOut names the measurements that this machine cannot make, each with the reason.
 	leftOut []string
-	// troubled keeps the logs of a run that ends without an error, but had failed requests or
-	// needless elections.
-	troubled bool
+	// hadProblems is set after failed requests or needless elections. The run's logs are then kept,
+	// even if it ends without an error.
+	hadProblems bool
 }
 
 // section is a group of measurements that --only can select.
 type section struct {
-	name    string
-	what    func(options) string
-	measure func(context.Context, *bench) error
+	name     string
+	describe func(options) string
+	measure  func(context.Context, *bench) error
 }
 
 var errSection = errors.New("unknown section")
 
-// onlyIfNamed has the sections that start a hundred processes.
+// onlyIfNamed has the sections that do not run by default, because they start a hundred processes.
 var onlyIfNamed = []string{"shared", "shared-start"}
 
 // sections are measured in this order.
@@ -142,14 +142,14 @@ func (b *bench) add(figures []figure, err error) error {
 }
 
 // measureAll gives each section an empty folder under root. Sections share no cluster, so their
-// figures do not depend on which others ran, and one that fails does not end the run.
+// figures do not depend on which others ran, and a section that fails does not end the run.
 func (b *bench) measureAll(ctx context.Context, root string, chosen []section) error {
 	var failures []error
 	for _, s := range chosen {
 		if err := ctx.Err(); err != nil {
 			return errors.Join(append(failures, err)...)
 		}
-		logProgress(s.what(b.options))
+		logProgress(s.describe(b.options))
 		b.dir = filepath.Join(root, s.name)
 		err := os.Mkdir(b.dir, 0o700)
 		if err == nil {
@@ -163,7 +163,7 @@ func (b *bench) measureAll(ctx context.Context, root string, chosen []section) e
 	return errors.Join(failures...)
 }
 
-// withCluster passes a new cluster to measure.
+// withCluster calls measure with a new cluster.
 func (b *bench) withCluster(ctx context.Context, measure func(*localCluster) ([]figure, error)) error {
 	c, err := startCluster(ctx, b.bin, filepath.Join(b.dir, "cluster"))
 	if err != nil {
@@ -183,7 +183,7 @@ func (b *bench) withPool(ctx context.Context, measure func(*localCluster) ([]fig
 	})
 }
 
-// withLinked passes a new cluster for failures to measure.
+// withLinked calls measure with a new cluster into which failures can be injected.
 func (b *bench) withLinked(ctx context.Context, measure func(*linkedCluster) ([]figure, error)) (err error) {
 	c := &linkedCluster{}
 	defer func() { err = errors.Join(err, c.stop()) }()

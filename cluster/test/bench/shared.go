@@ -23,16 +23,19 @@ const (
 	mainnetSlot    = 12 * time.Second
 	// sharedWindow is the length of a measurement in which clients attest.
 	sharedWindow = 2 * mainnetSlot
-	// importTime is allowed for each key. A slower import costs the wait for another epoch.
-	importTime  = 1300 * time.Microsecond
-	loadTimeout = 5 * time.Minute
-	// watermarkSlots must pass between the confirmation of a key and the first epoch in which it
-	// signs. One of them allows for elections: the time since the confirmation is measured in
-	// cluster time, which stands still without a leader.
+	// importTimePerKey is the time allowed for importing one key. If the import is slower, the
+	// benchmark has to wait for one more epoch.
+	importTimePerKey = 1300 * time.Microsecond
+	loadTimeout      = 5 * time.Minute
+	// watermarkSlots is the number of slots that must pass between the confirmation of a key and
+	// the first epoch in which it signs. One of these slots is a margin for elections: the time
+	// since the confirmation is measured in cluster time, which stands still without a leader.
 	watermarkSlots = 5
 )
 
-// sharedBench measures a shared pool on a chain with mainnet's slots and epochs.
+// sharedBench measures a shared pool on a chain with mainnet's slots and epochs. A shared pool
+// divides its keys among its pods: a pod's part is its share, and each key is loaded in as many
+// pods as the pool has copies.
 type sharedBench struct {
 	*bench
 
@@ -59,9 +62,9 @@ func (b *bench) withSharedPool(
 	if b.sharedKeys < 1 || b.sharedPods < 1 {
 		return fmt.Errorf("--shared-keys %d and --shared-pods %d: both must be at least 1", b.sharedKeys, b.sharedPods)
 	}
-	// Imported keys sign from the next epoch on, so the genesis is chosen to let one begin soon
-	// after the import.
-	nextEpoch := time.Now().Add(time.Duration(b.sharedKeys)*importTime + (watermarkSlots+1)*mainnetSlot)
+	// Imported keys sign from the next epoch on, so the genesis is chosen to let an epoch begin
+	// soon after the import.
+	nextEpoch := time.Now().Add(time.Duration(b.sharedKeys)*importTimePerKey + (watermarkSlots+1)*mainnetSlot)
 	genesis := nextEpoch.Add(-10 * slotsPerEpoch * mainnetSlot).Unix()
 	c, err := startClusterWith(ctx, b.bin, filepath.Join(b.dir, folder), true, fmt.Sprint("--genesis-time=", genesis),
 		fmt.Sprint("--seconds-per-slot=", mainnetSlot.Seconds()), fmt.Sprint("--slots-per-epoch=", slotsPerEpoch),
@@ -115,8 +118,8 @@ func (s *sharedBench) fill(ctx context.Context, api *client.Client) (first int64
 		return 0, fmt.Errorf("import keys: %w", err)
 	}
 	first = ((s.pods.chain.Slot(time.Now())+watermarkSlots-1)/slotsPerEpoch + 1) * slotsPerEpoch
-	// The pool is shared only after the moves, so that the nodes do not divide its keys again after
-	// each one.
+	// The pool becomes shared only after all keys are moved into it, so that the nodes do not
+	// divide its keys again after each move.
 	if err := s.setCopies(ctx, 0); err != nil {
 		return 0, err
 	}
@@ -138,7 +141,7 @@ func (s *sharedBench) fill(ctx context.Context, api *client.Client) (first int64
 func (s *sharedBench) killLeader(ctx context.Context, name string) ([]figure, error) {
 	logProgress("  " + name)
 	s.pods.conns.closeIdle() // A proxy closes a connection that has been idle for three minutes.
-	before, err := s.cluster.termOfAll(ctx)
+	termBefore, err := s.cluster.highestTerm(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -158,21 +161,21 @@ func (s *sharedBench) killLeader(ctx context.Context, name string) ([]figure, er
 	if err := poll(ctx, startTimeout, func() bool { return s.cluster.caughtUp(ctx) }); err != nil {
 		return nil, fmt.Errorf("the former leader has not caught up: %w", err)
 	}
-	after, err := s.cluster.termOfAll(ctx)
+	termAfter, err := s.cluster.highestTerm(ctx)
 	if err != nil {
 		return nil, err
 	}
-	s.troubled = s.troubled || after > before+1
+	s.hadProblems = s.hadProblems || termAfter > termBefore+1
 	return append(s.takeRequests(name), figure{
 		Name:  name + ": elections",
 		Unit:  "terms",
-		Value: float64(after - before),
+		Value: float64(termAfter - termBefore),
 	}), nil
 }
 
 func (s *sharedBench) takeRequests(name string) []figure {
 	figures, failed := s.pods.takeRequests(name)
-	s.troubled = s.troubled || failed
+	s.hadProblems = s.hadProblems || failed
 	return figures
 }
 
@@ -266,11 +269,11 @@ func (s *sharedBench) window(
 	}
 	var resident float64
 	for time.Since(begin) < length {
-		now, err := residentMemory(leader.PID)
+		sample, err := residentMemory(leader.PID)
 		if err := errors.Join(err, sleep.For(ctx, time.Second/4)); err != nil {
 			return nil, err
 		}
-		resident = max(resident, now)
+		resident = max(resident, sample)
 	}
 	ofCore := func(used time.Duration) float64 { return 100 * used.Seconds() / time.Since(begin).Seconds() }
 	proxies := s.pods.processIDs()
@@ -290,7 +293,7 @@ func (s *sharedBench) window(
 	if err != nil {
 		return nil, err
 	}
-	// After an election, the figures above are partly those of a follower.
+	// After an election, the figures above were partly measured on a follower.
 	figures = append(figures, figure{
 		Name:  name + ": elections",
 		Unit:  "terms",
@@ -299,7 +302,7 @@ func (s *sharedBench) window(
 	return append(figures, s.takeRequests(name)...), nil
 }
 
-// health returns what the leader says about the pool, and the memory that it needs.
+// health returns the pool's state as the leader reports it, and the largest live heap of a node.
 func (s *sharedBench) health(ctx context.Context) ([]figure, error) {
 	pool, err := s.pool.Get(ctx)
 	if err != nil {
@@ -318,7 +321,7 @@ func (s *sharedBench) health(ctx context.Context) ([]figure, error) {
 }
 
 // compareShares measures how even the shares are, and how many keys get another pod when join adds
-// one.
+// a pod.
 func (s *sharedBench) compareShares(ctx context.Context, copies int, join func() error) ([]figure, error) {
 	before, err := s.pool.Assignments(ctx, wire.ConsistencyLinearizable)
 	if err != nil {

@@ -25,9 +25,9 @@ import (
 )
 
 const (
-	// sharedMachines is the number of Kubernetes nodes that the pods claim to run on.
-	sharedMachines = 10
-	// never is a slot that does not come.
+	// sharedKubernetesNodes is the number of Kubernetes nodes that the pods claim to run on.
+	sharedKubernetesNodes = 10
+	// never is a slot that is never reached.
 	never = math.MaxInt64
 )
 
@@ -40,7 +40,8 @@ type sharedPods struct {
 	caFile     string
 	api        *client.Client
 	chain      duties.Chain
-	// maxKeys is the limit of a pod. Without one, the first pod to join would load the whole pool.
+	// maxKeys is the maximum number of keys per pod. Without a limit, the first pod to join would
+	// load the whole pool.
 	maxKeys int
 
 	processes []*exec.Cmd
@@ -91,7 +92,7 @@ func (s *sharedPods) startProxy(ctx context.Context, address string) error {
 		"--signer", strings.Join(slices.Concat(s.signers[first:], s.signers[:first]), ","),
 		"--token-file", tokenFile, "--ca-file", s.caFile,
 		"--pool", sharedPoolName, "--namespace", benchNamespace, "--pod", name,
-		"--node", fmt.Sprint("machine-", i%sharedMachines))
+		"--node", fmt.Sprint("machine-", i%sharedKubernetesNodes))
 	if err := startLogged(process, s.tokenDir, "proxy-"+name); err != nil {
 		return fmt.Errorf("start the proxy of %s: %w", name, err)
 	}
@@ -156,8 +157,8 @@ func (s *sharedPods) runClient(ctx context.Context, proxy string, offset time.Du
 	}
 }
 
-// dutiesIn gives each key the same slot in every epoch and every pod, so that its copies ask for
-// the same message.
+// dutiesIn gives each key the same slot in every epoch and every pod, so that all pods that have
+// the key ask to sign the same message.
 func (s *sharedPods) dutiesIn(slot int64, proxy string, keys []string) (list []duty) {
 	s.mu.Lock()
 	first := s.firstSlot

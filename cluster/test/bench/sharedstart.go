@@ -69,7 +69,7 @@ func (s *sharedBench) cutPower(ctx context.Context) error {
 func (s *sharedBench) startPods(ctx context.Context, name string) ([]figure, error) {
 	logProgress(fmt.Sprintf("  %s; they can attest from %s",
 		name, s.pods.chain.Start(s.firstSlot).Format(time.TimeOnly)))
-	before, err := s.cluster.termOfAll(ctx)
+	termBefore, err := s.cluster.highestTerm(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -81,14 +81,14 @@ func (s *sharedBench) startPods(ctx context.Context, name string) ([]figure, err
 	if err := s.awaitLoaded(ctx, 2*s.sharedKeys); err != nil {
 		return nil, err
 	}
-	after, err := s.cluster.termOfAll(ctx)
+	termAfter, err := s.cluster.highestTerm(ctx)
 	if err != nil {
 		return nil, err
 	}
-	s.troubled = s.troubled || after > before
+	s.hadProblems = s.hadProblems || termAfter > termBefore
 	return []figure{
 		{Name: name + ": until each has keys", Unit: "s", Value: joined.Seconds()},
 		{Name: name + ": until each has loaded just its share", Unit: "s", Value: time.Since(begin).Seconds()},
-		{Name: name + ": elections", Unit: "terms", Value: float64(after - before)},
+		{Name: name + ": elections", Unit: "terms", Value: float64(termAfter - termBefore)},
 	}, nil
 }

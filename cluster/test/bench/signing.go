@@ -40,8 +40,8 @@ type signingBench struct {
 // measureSigning measures the path that users have: TLS, a signer-proxy for each pod, and pod
 // tokens. A signer that uses PostgreSQL gets the same load, directly and without authentication.
 func measureSigning(ctx context.Context, b *bench) error {
-	// With more keys, epochs of short slots need more processors than the loads that they stand
-	// for.
+	// With more keys, the duties are not measured: the shortened slots would need more processors
+	// than the real load that they simulate.
 	if b.signingKeys <= slotDuties*slotsPerEpoch {
 		if err := measureDuties(ctx, b); err != nil {
 			return err
@@ -79,7 +79,7 @@ func measureDuties(ctx context.Context, b *bench) (err error) {
 	}
 	logProgress("  an epoch")
 	b.figures = append(b.figures, s.votes.measureEpoch(ctx, "Keysteward", &s.conns)...)
-	for _, measure := range []func(context.Context) ([]figure, error){s.nextBurst, s.failovers, s.starts} {
+	for _, measure := range []func(context.Context) ([]figure, error){s.nextBurst, s.failovers, s.coldStarts} {
 		if err := b.add(measure(ctx)); err != nil {
 			return err
 		}
@@ -90,7 +90,7 @@ func measureDuties(ctx context.Context, b *bench) (err error) {
 		return err
 	}
 	defer peer.stop()
-	return b.add(s.votes.measureEpoch(ctx, "with PostgreSQL", &signerConns{only: peer.address}), nil)
+	return b.add(s.votes.measureEpoch(ctx, "with PostgreSQL", &signerConns{fixedAddress: peer.address}), nil)
 }
 
 // signingFlags returns the flags of nodes that sign for the pods of this Kubernetes cluster.
@@ -187,9 +187,9 @@ func (s *signingBench) failovers(ctx context.Context) ([]figure, error) {
 	}, nil
 }
 
-// starts kills all nodes, and measures the time from the next election until the duties of a slot
-// are signed.
-func (s *signingBench) starts(ctx context.Context) ([]figure, error) {
+// coldStarts kills all nodes, and measures the time from the next election until the duties of a
+// slot are signed.
+func (s *signingBench) coldStarts(ctx context.Context) ([]figure, error) {
 	const runs = 3
 	var took []time.Duration
 	for range runs {
@@ -236,11 +236,11 @@ func (c *localCluster) restartAll(ctx context.Context) error {
 	}
 	return poll(ctx, startTimeout, func() bool {
 		_ = c.RestartStopped()
-		now, err := c.ReadFile()
+		current, err := c.ReadFile()
 		if err != nil {
 			return false
 		}
-		for i, n := range now.Nodes {
+		for i, n := range current.Nodes {
 			if n.PID == before.Nodes[i].PID {
 				return false
 			}

@@ -21,7 +21,7 @@ const maxIdle = 90 * time.Second
 var (
 	errSignature = errors.New("no signature")
 	// errUnavailable is the answer of a signer that is overloaded or has no leader. It does not
-	// refuse the message itself.
+	// mean that the signer refuses the message.
 	errUnavailable = fmt.Errorf("%w for now", errSignature)
 )
 
@@ -68,8 +68,8 @@ func (c *signerConn) sign(d duty) error {
 
 // signerConns keeps connections open between requests, as validator clients do.
 type signerConns struct {
-	// only replaces the proxies of all keys, unless it is empty.
-	only string
+	// fixedAddress, if set, receives the requests of all keys in place of their proxies.
+	fixedAddress string
 
 	mu   sync.Mutex
 	idle map[string][]*signerConn
@@ -90,7 +90,7 @@ func (p *signerConns) take(address string) *signerConn {
 }
 
 func (p *signerConns) sign(ctx context.Context, d duty) (err error) {
-	address := cmp.Or(p.only, d.proxy)
+	address := cmp.Or(p.fixedAddress, d.proxy)
 	c := p.take(address)
 	if c == nil {
 		c, err = dialSigner(ctx, address)

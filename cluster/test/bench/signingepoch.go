@@ -22,27 +22,29 @@ const (
 	bulkAtOnce = 8
 	// blocksPerSlot is more than a chain has, so that an epoch gives enough samples.
 	blocksPerSlot = 4
-	// syncMembers of the 512 are those of 20,000 validators in a million, and as many again.
+	// syncMembers is the number of our keys among the 512 members of the sync committee. It is
+	// twice what 20,000 validators out of a million can expect.
 	syncMembers = 20
 )
 
-// epochLoad collects how long after they were due the duties of an epoch were signed.
+// epochLoad collects the latencies of an epoch's duties, from their due times to their signatures.
 type epochLoad struct {
 	*attestations
 	conns *signerConns
 
-	mu     sync.Mutex
-	took   map[string][]time.Duration
-	failed int
-	first  error
+	mu       sync.Mutex
+	took     map[string][]time.Duration
+	failed   int
+	firstErr error
 }
 
 // measureEpoch asks for all that Prysm asks for in an epoch. In the first slot that includes two
 // selection proofs and a registration for each key. Attestations are due after a third of a slot:
 // spread over a second in even slots, at one instant in odd ones.
-func (a *attestations) measureEpoch(ctx context.Context, who string, conns *signerConns) []figure {
+func (a *attestations) measureEpoch(ctx context.Context, signerName string, conns *signerConns) []figure {
 	l := &epochLoad{attestations: a, conns: conns, took: map[string][]time.Duration{}}
-	// The signer accepts the next epoch too, so this need not wait for a beginning.
+	// The signer accepts the next epoch too, so the measurement need not wait for an epoch to
+	// begin.
 	begin := time.Now()
 	a.epoch = max(a.epoch+1, a.chain.Slot(begin)/slotsPerEpoch+1)
 	a.used = len(a.keys)
@@ -60,24 +62,24 @@ func (a *attestations) measureEpoch(ctx context.Context, who string, conns *sign
 		l.slot(ctx, &all, a.chain.Start(first+i), first+i, i)
 	}
 	all.Wait()
-	if l.first != nil {
-		logProgress(fmt.Sprintf("  %s: not signed: %d, such as %v", who, l.failed, l.first))
+	if l.firstErr != nil {
+		logProgress(fmt.Sprintf("  %s: not signed: %d, such as %v", signerName, l.failed, l.firstErr))
 	}
 	figures := []figure{{
-		Name:  who + ", an epoch: requests without a signature",
+		Name:  signerName + ", an epoch: requests without a signature",
 		Unit:  "requests",
 		Value: float64(l.failed),
 	}}
 	for _, kind := range slices.Sorted(maps.Keys(l.took)) {
-		name := who + ", an epoch: " + kind
+		name := signerName + ", an epoch: " + kind
 		figures = append(figures, latency(name, l.took[kind]), extreme(name+", slowest", l.took[kind], 1))
 	}
 	return figures
 }
 
-// nextBurst asks for the selection proofs and registrations of the epoch after that of
-// [attestations.measureEpoch], without other duties. All were asked for before, except one
-// selection proof of each key.
+// nextBurst asks for the selection proofs and registrations of the epoch that follows the one in
+// [attestations.measureEpoch], without other duties. All these messages were requested before,
+// except one selection proof of each key.
 func (s *signingBench) nextBurst(ctx context.Context) ([]figure, error) {
 	const name = "Keysteward, the next epoch: selection proofs and registrations, "
 	nodes, proxies, err := s.processIDs()
@@ -95,8 +97,8 @@ func (s *signingBench) nextBurst(ctx context.Context) ([]figure, error) {
 	all.Wait()
 	took := time.Since(begin)
 	used := processorTime(processes...) - before
-	if l.first != nil {
-		return nil, fmt.Errorf("selection proofs and registrations of the next epoch: %w", l.first)
+	if l.firstErr != nil {
+		return nil, fmt.Errorf("selection proofs and registrations of the next epoch: %w", l.firstErr)
 	}
 	return []figure{
 		{Name: name + "until the last", Unit: "s", Value: took.Seconds()},
@@ -175,7 +177,7 @@ func (l *epochLoad) record(kind string, took time.Duration, err error) {
 	defer l.mu.Unlock()
 	if err != nil {
 		l.failed++
-		l.first = cmp.Or(l.first, err)
+		l.firstErr = cmp.Or(l.firstErr, err)
 	}
 	if kind != "" {
 		l.took[kind] = append(l.took[kind], took)

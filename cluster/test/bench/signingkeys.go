@@ -24,11 +24,11 @@ const (
 	confirmsAtOnce = 64
 )
 
-// secretBytes returns the secret key of a number, without the slow derivation from a seed.
+// secretBytes returns the i-th secret key, without the slow derivation from a seed.
 func secretBytes(i int) []byte {
 	//nolint:gosec // an index
 	secret := sha256.Sum256(binary.BigEndian.AppendUint64([]byte("keysteward benchmark"), uint64(i)))
-	// below the group order
+	// Keep the number below the group order.
 	secret[0] &= 0x3f
 	return secret[:]
 }
@@ -94,8 +94,8 @@ func (c *localCluster) apiClient(ctx context.Context) (*client.Client, error) {
 	return awaitFeatureLevel(ctx, client.Config{Servers: f.Servers(), TokenFile: f.AdminTokenFile, CAFile: f.CAFile})
 }
 
-// awaitFeatureLevel returns a client once the cluster has raised its feature level. --bin may have
-// an earlier release.
+// awaitFeatureLevel returns a client once the cluster has raised its feature level. It does not
+// wait for the newest level, because --bin may contain an earlier release.
 func awaitFeatureLevel(ctx context.Context, config client.Config) (*client.Client, error) {
 	config.UserAgent = "keysteward-bench"
 	api, err := client.New(config)

@@ -18,13 +18,14 @@ type attestations struct {
 	chain duties.Chain
 	keys  []validatorKey
 	epoch int64 // of the next attestations
-	used  int   // keys that have attested in it
-	slot  int64 // of the last ones
+	used  int   // keys that have attested in that epoch
+	slot  int64 // of the last attestations
 	// burstSlot is the first slot of the epoch that was measured last.
 	burstSlot int64
 }
 
-// duty is one attestation, due at a time after the beginning.
+// duty is one message to sign, usually an attestation. Its due time counts from the start of the
+// load.
 type duty struct {
 	validatorKey
 
@@ -32,8 +33,9 @@ type duty struct {
 	due     time.Duration
 }
 
-// take returns attestations of one slot for the next n keys. All vote alike. It waits until the
-// signer accepts the epoch, at most one ahead of the clock.
+// take returns attestations of one slot for the next n keys. All keys vote for the same data. The
+// signer accepts at most one epoch ahead of the clock, so take waits until the epoch is near
+// enough.
 func (a *attestations) take(ctx context.Context, n int) ([]duty, error) {
 	n = min(n, len(a.keys))
 	if a.used+n > len(a.keys) {
@@ -64,8 +66,8 @@ func spreadDueTimes(list []duty, period time.Duration) []duty {
 	return list
 }
 
-// attest asks for each signature when it is due, and returns how long after that it had it. It
-// counts those that were not signed and returns the first error.
+// attest asks for each signature when it is due, and returns the latencies, measured from the due
+// times. It also counts the duties that were not signed, and returns the first error.
 func (p *signerConns) attest(ctx context.Context, list []duty) (latencies []time.Duration, missed int, failure error) {
 	latencies = make([]time.Duration, len(list))
 	failures := make([]error, len(list))
@@ -88,8 +90,8 @@ func (p *signerConns) attest(ctx context.Context, list []duty) (latencies []time
 	return latencies, missed, failure
 }
 
-// attestAll has every worker ask for one signature after the other, until the time or the list
-// ends, or its request fails.
+// attestAll has every worker ask for one signature after the other, until the duration has passed
+// or the list is used up. A worker also stops when one of its requests fails.
 func (p *signerConns) attestAll(ctx context.Context, list []duty, workers int, duration time.Duration) (figure, error) {
 	var next atomic.Int64
 	latencies := make([][]time.Duration, workers)

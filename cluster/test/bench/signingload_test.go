@@ -15,7 +15,7 @@ func TestOverloadDoesNotHideARefusal(t *testing.T) {
 			w.WriteHeader(status)
 		}))
 		defer signer.Close()
-		conns := signerConns{only: signer.Listener.Addr().String()}
+		conns := signerConns{fixedAddress: signer.Listener.Addr().String()}
 		defer conns.closeIdle()
 		return conns.sign(t.Context(), duty{})
 	}

@@ -10,24 +10,24 @@ import (
 	"syscall"
 )
 
-// unprivileged is the user "nobody": PostgreSQL refuses to run as root.
-const unprivileged = 65534
+// unprivilegedID is the user and group ID of "nobody": PostgreSQL refuses to run as root.
+const unprivilegedID = 65534
 
-// postgresSigner is a signer whose slashing protection is in PostgreSQL, with default settings,
-// thus with synchronous commits, on the same disk as Keysteward's nodes.
+// postgresSigner is a signer whose slashing protection is in PostgreSQL. The database has default
+// settings (which include synchronous commits), and is on the same disk as Keysteward's nodes.
 type postgresSigner struct {
 	address   string
 	dir       string
 	processes []*exec.Cmd // in the order in which they started
 }
 
-// startPostgresSigner starts it with the keys of secretBytes.
+// startPostgresSigner starts PostgreSQL and the signer, with the keys that secretBytes returns.
 func startPostgresSigner(ctx context.Context, b *bench, keys int) (*postgresSigner, error) {
-	program, err := buildTool(ctx, b.tool, "postgres-signer")
+	signerProgram, err := buildTool(ctx, b.tool, "postgres-signer")
 	if err != nil {
 		return nil, err
 	}
-	programs, err := buildTool(ctx, b.postgresql, "PostgreSQL")
+	postgresBin, err := buildTool(ctx, b.postgresql, "PostgreSQL")
 	if err != nil {
 		return nil, err
 	}
@@ -35,20 +35,21 @@ func startPostgresSigner(ctx context.Context, b *bench, keys int) (*postgresSign
 	if err != nil {
 		return nil, err
 	}
-	// Its parent folder is open to the unprivileged user, unlike that of the other files.
+	// PostgreSQL gets a temporary folder of its own, because the unprivileged user cannot enter the
+	// benchmark's folder.
 	p := &postgresSigner{address: addresses[0]}
 	p.dir, err = os.MkdirTemp("", "keysteward-postgresql-")
 	if err != nil {
 		return nil, fmt.Errorf("folder of PostgreSQL: %w", err)
 	}
-	if err := p.start(ctx, programs, program, keys); err != nil {
+	if err := p.start(ctx, postgresBin, signerProgram, keys); err != nil {
 		p.stop()
 		return nil, err
 	}
 	return p, nil
 }
 
-func (p *postgresSigner) start(ctx context.Context, programs, program string, keys int) error {
+func (p *postgresSigner) start(ctx context.Context, postgresBin, signerProgram string, keys int) error {
 	data := filepath.Join(p.dir, "data")
 	secrets := filepath.Join(p.dir, "secrets")
 	var all []byte
@@ -59,16 +60,16 @@ func (p *postgresSigner) start(ctx context.Context, programs, program string, ke
 		return fmt.Errorf("secrets of the compared signer: %w", err)
 	}
 	server := func(name string, arguments ...string) *exec.Cmd {
-		cmd := exec.Command(filepath.Join(programs, name), arguments...) //nolint:gosec,noctx // stopped by stop
+		cmd := exec.Command(filepath.Join(postgresBin, name), arguments...) //nolint:gosec,noctx // stopped by stop
 		cmd.Dir = p.dir
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 		if os.Geteuid() == 0 {
-			cmd.SysProcAttr.Credential = &syscall.Credential{Uid: unprivileged, Gid: unprivileged}
+			cmd.SysProcAttr.Credential = &syscall.Credential{Uid: unprivilegedID, Gid: unprivilegedID}
 		}
 		return cmd
 	}
 	if os.Geteuid() == 0 {
-		if err := os.Chown(p.dir, unprivileged, unprivileged); err != nil {
+		if err := os.Chown(p.dir, unprivilegedID, unprivilegedID); err != nil {
 			return fmt.Errorf("folder of PostgreSQL: %w", err)
 		}
 	}
@@ -85,7 +86,7 @@ func (p *postgresSigner) start(ctx context.Context, programs, program string, ke
 		return fmt.Errorf("start PostgreSQL: %w", err)
 	}
 	//nolint:gosec,noctx // our own program, stopped by stop
-	signer := exec.Command(program, p.address, secrets, "host="+p.dir+" user=bench dbname=postgres")
+	signer := exec.Command(signerProgram, p.address, secrets, "host="+p.dir+" user=bench dbname=postgres")
 	signer.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := p.run(signer); err != nil {
 		return err
@@ -108,7 +109,7 @@ func (p *postgresSigner) answers(ctx context.Context) bool {
 func (p *postgresSigner) run(cmd *exec.Cmd) error {
 	cmd.Stderr = os.Stderr
 	if filepath.Base(cmd.Path) == "postgres" {
-		cmd.Stderr = nil // its log
+		cmd.Stderr = nil // Discard PostgreSQL's log.
 	}
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start %s: %w", cmd.Path, err)

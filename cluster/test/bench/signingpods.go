@@ -54,10 +54,10 @@ func (v *validatorPods) start(
 ) (first figure, err error) {
 	chain.SecondsPerSlot = secondsPerSlot
 	chain.SlotsPerEpoch = slotsPerEpoch
-	// Imported keys sign from the epoch after their confirmation, which the signer dates two slots
-	// later. It counts back from the slot of the first request, which is an epoch ahead here, so
-	// these slots must have passed by then. One more slot is a margin, because cluster time
-	// advances in steps.
+	// Imported keys sign from the epoch after their confirmation, and the signer adds two slots to
+	// the time of the confirmation. The signer finds that time by counting back from the slot of
+	// the first request. That slot is an epoch ahead here, so the added slots must have passed
+	// before the first request. One more slot is a margin, because cluster time advances in steps.
 	defer func(at time.Time) { _ = sleep.For(ctx, time.Until(at)) }(time.Now().Add(4 * secondsPerSlot * time.Second))
 	v.votes = &attestations{chain: chain, epoch: (chain.Slot(time.Now()) + 3) / slotsPerEpoch, used: keys}
 	v.votes.keys, err = v.createPods(ctx, k, api, keys,
@@ -68,7 +68,8 @@ func (v *validatorPods) start(
 	if err := v.startProxies(ctx); err != nil {
 		return figure{}, err
 	}
-	list := make([]duty, keys) // until every node has loaded the secrets
+	// Sign once with each key, to wait until every node has loaded the secrets.
+	list := make([]duty, keys)
 	for i, key := range v.votes.keys {
 		list[i] = duty{validatorKey: key, message: chain.SyncMessage(1)}
 	}

@@ -16,21 +16,22 @@ const signatureItself = "BLS signatures of one hashed message"
 // comparedLoad is a load whose highest rate is compared.
 type comparedLoad struct {
 	name string
-	// servers are the processes of the signer, and clients all others besides this one.
+	// servers are the processes of the signer, and clients are the other processes of the load,
+	// apart from the benchmark's own.
 	servers, clients []int
-	// load ends with the list or with the time.
-	load func(list []duty, atOnce int, limit time.Duration) (figure, error)
+	// load returns when the list is used up or the time limit is reached.
+	load func(list []duty, concurrency int, limit time.Duration) (figure, error)
 }
 
-// compareRates measures the highest rate of attestations beside those of the peers, and of
-// signatures alone.
+// compareRates measures the highest rate of attestations, and compares it with the rates of other
+// signers, and with the rate of computing bare signatures.
 func (s *shortEpochs) compareRates(ctx context.Context) error {
 	peer, err := startPostgresSigner(ctx, s.bench, s.signingKeys)
 	if err != nil {
 		return err
 	}
 	defer peer.stop()
-	direct := &signerConns{only: peer.address}
+	direct := &signerConns{fixedAddress: peer.address}
 	nodes, proxies, err := s.processIDs()
 	if err != nil {
 		return err
@@ -40,8 +41,8 @@ func (s *shortEpochs) compareRates(ctx context.Context) error {
 		postgres = append(postgres, p.Process.Pid)
 	}
 	through := func(conns *signerConns) func([]duty, int, time.Duration) (figure, error) {
-		return func(list []duty, atOnce int, limit time.Duration) (figure, error) {
-			return conns.attestAll(ctx, list, atOnce, limit)
+		return func(list []duty, concurrency int, limit time.Duration) (figure, error) {
+			return conns.attestAll(ctx, list, concurrency, limit)
 		}
 	}
 	alone := func(
@@ -69,8 +70,8 @@ func (s *shortEpochs) compareRates(ctx context.Context) error {
 		}
 		defer dirk.stop()
 		calls := func(batch bool) func([]duty, int, time.Duration) (figure, error) {
-			return func(list []duty, atOnce int, limit time.Duration) (figure, error) {
-				return dirk.attestAll(list, atOnce, batch, limit)
+			return func(list []duty, concurrency int, limit time.Duration) (figure, error) {
+				return dirk.attestAll(list, concurrency, batch, limit)
 			}
 		}
 		server := []int{dirk.server.Process.Pid}
@@ -78,8 +79,8 @@ func (s *shortEpochs) compareRates(ctx context.Context) error {
 		all = append(all, comparedLoad{"attestations with Dirk's batch call", server, client, calls(true)},
 			comparedLoad{"attestations with Dirk's single calls", server, client, calls(false)})
 	}
-	for _, atOnce := range []int{signingWorkers, slotDuties} {
-		if err := s.add(s.rates(ctx, all, atOnce)); err != nil {
+	for _, concurrency := range []int{signingWorkers, slotDuties} {
+		if err := s.add(s.rates(ctx, all, concurrency)); err != nil {
 			return err
 		}
 	}
@@ -102,14 +103,14 @@ func (s *signingBench) processIDs() (nodes, proxies []int, err error) {
 
 // rates measures the loads in turns, so that other work on the machine affects all. The figures are
 // the means of all rounds. The first load is compared with each of the others.
-func (s *shortEpochs) rates(ctx context.Context, all []comparedLoad, atOnce int) ([]figure, error) {
+func (s *shortEpochs) rates(ctx context.Context, all []comparedLoad, concurrency int) ([]figure, error) {
 	rates := make([]figure, len(all))
 	costs := make([]figure, len(all))
 	serverCosts := make([]float64, len(all))
-	logProgress(fmt.Sprintf("  %d requests at a time", atOnce))
+	logProgress(fmt.Sprintf("  %d requests at a time", concurrency))
 	for round := range s.rounds {
 		for i, c := range all {
-			load := func() (figure, error) { return s.steadyRate(ctx, c, atOnce) }
+			load := func() (figure, error) { return s.steadyRate(ctx, c, concurrency) }
 			before := processorTimeOf(c.servers...)
 			rate, cost, err := costOf(c.name+": processor time of each, with clients",
 				slices.Concat(c.servers, c.clients), load)
@@ -153,13 +154,13 @@ func (s *shortEpochs) rates(ctx context.Context, all []comparedLoad, atOnce int)
 	itself := slices.IndexFunc(all, func(c comparedLoad) bool { return c.name == signatureItself })
 	figures = append(figures, partsOfCost(costs[itself].Value, serverCosts[0], costs[0].Value)...)
 	for i := range figures {
-		figures[i].Name = fmt.Sprintf("%d requests at a time: %s", atOnce, figures[i].Name)
+		figures[i].Name = fmt.Sprintf("%d requests at a time: %s", concurrency, figures[i].Name)
 	}
 	return figures, nil
 }
 
-// partsOfCost divides the processor time of an attestation. The arguments are milliseconds, and
-// each includes the one before.
+// partsOfCost breaks down the processor time of an attestation. The arguments are milliseconds, and
+// are cumulative: nodes includes signature, and total includes nodes.
 func partsOfCost(signature, nodes, total float64) []figure {
 	return []figure{
 		{Name: "processor time of the signature itself", Unit: "ms", Value: signature},
@@ -170,12 +171,12 @@ func partsOfCost(signature, nodes, total float64) []figure {
 
 // steadyRate lets all keys attest again and again, for the whole duration of a load. A wait for the
 // next epoch does not count.
-func (s *shortEpochs) steadyRate(ctx context.Context, c comparedLoad, atOnce int) (figure, error) {
+func (s *shortEpochs) steadyRate(ctx context.Context, c comparedLoad, concurrency int) (figure, error) {
 	total := figure{Unit: "per second"}
 	var took time.Duration
 	for took < s.loadTime*99/100 {
 		nextEpoch := time.Now().Add(shortEpoch)
-		part, err := c.load(s.next(s.signingKeys), atOnce, s.loadTime-took)
+		part, err := c.load(s.next(s.signingKeys), concurrency, s.loadTime-took)
 		if err != nil {
 			return total, err
 		}

@@ -15,8 +15,8 @@ const (
 	// steadyAttestations is the rate of 400,000 keys on mainnet, per second. It causes several
 	// snapshots in a minute.
 	steadyAttestations = 1000
-	// steadyBlocks is the number of blocks per second. It has no common divisor with the groups of
-	// attestations.
+	// steadyBlocks is the number of blocks per second. It has no common divisor with the number of
+	// groups of attestations per second.
 	steadyBlocks = 23
 	// snapshotPoll is short enough to see each snapshot before its node deletes it.
 	snapshotPoll = 5 * time.Second

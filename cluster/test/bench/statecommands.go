@@ -32,7 +32,7 @@ type proposer interface {
 
 // createKeys adds keys with the commands that the controllers would propose: pods request keys,
 // keys are generated, and deposits are signed, included and finalized. Pods with keysPerPod keys
-// each keep nine tenths; the others return to the pool. If keysPerPod is 0, all do.
+// each keep nine tenths; the other keys become free. If keysPerPod is 0, all keys become free.
 func createKeys(ctx context.Context, n proposer, keys, keysPerPod int) error {
 	if err := initState(ctx, n); err != nil {
 		return err
@@ -67,8 +67,8 @@ func initState(ctx context.Context, n proposer) error {
 	}}))
 }
 
-// releaseToPool releases the keys of the other pods. It must run last: later requests would take
-// keys from the pool instead of new ones.
+// releaseToPool releases the keys of the temporary pods, which are named "chunk-N". It must run
+// last, because later requests would take these free keys instead of new keys.
 func releaseToPool(ctx context.Context, n proposer, keys int) error {
 	for from := 0; from < keys; from += keysPerCommand {
 		pod := fmt.Sprintf("chunk-%d", from)
@@ -81,15 +81,16 @@ func releaseToPool(ctx context.Context, n proposer, keys int) error {
 	return nil
 }
 
-// allocateBatch assigns new keys: to pod, or, if held, to pods with keysPerPod keys each.
-func allocateBatch(ctx context.Context, n proposer, pod string, keys int, held bool, keysPerPod int) error {
+// allocateBatch assigns new keys to pod. If keptByPods is set, it instead assigns them to pods with
+// keysPerPod keys each.
+func allocateBatch(ctx context.Context, n proposer, pod string, keys int, keptByPods bool, keysPerPod int) error {
 	perPod := keys
-	if held {
+	if keptByPods {
 		perPod = min(keysPerPod, keys)
 	}
 	for first := 0; first < keys; first += perPod {
 		name := pod
-		if held {
+		if keptByPods {
 			name = fmt.Sprintf(holderName, int(n.View().Meta().GetNextIndex())+first) //nolint:gosec // a count
 		}
 		want := uint32(min(perPod, keys-first)) //nolint:gosec // at most 1000

@@ -30,7 +30,7 @@ func Start(ctx context.Context) (tab context.Context, stop func(), err error) {
 	return tab, stop, nil
 }
 
-// Patience limits each step.
+// Patience is the timeout of each step in the browser.
 const Patience = 2 * time.Minute
 
 // Run is [chromedp.Run] within [Patience].
@@ -48,7 +48,7 @@ func Evaluate[T any](tab context.Context, expression string) (T, error) {
 // Await waits until a document is loaded in which the expression is true.
 func Await(tab context.Context, expression string) error {
 	return await.For(tab, Patience, fmt.Errorf("still false: %s", expression), func() bool {
-		// fails during a navigation
+		// The error is ignored, because the evaluation fails during a navigation.
 		holds, _ := Evaluate[bool](tab, `document.readyState === "complete" && Boolean(`+expression+`)`)
 		return holds
 	})

@@ -1,5 +1,5 @@
 // Package clients tests Keysteward from outside: with a generated TypeScript client, with a Go
 // module that is built without cgo, and with the command line for Windows under Wine. Each talks to
 // a follower of three real nodes with a real Kubernetes API. `make test-clients` runs all of these
-// tests, and CI only those of TypeScript.
+// tests, and CI runs only the TypeScript tests.
 package clients

@@ -27,7 +27,8 @@ func (n *Number) UnmarshalText(text []byte) error {
 	return err
 }
 
-// Ask returns the field data of the beacon node's answer. With a body it posts.
+// Ask returns the field data of the beacon node's answer. It sends a POST if body is not empty, and
+// otherwise a GET.
 func Ask[T any](ctx context.Context, d *Devnet, path, body string) (T, error) {
 	var answer struct{ Data T }
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)

@@ -28,7 +28,8 @@ const (
 	loopback   = "127.0.0.1"
 	chainID    = 32382 // no public network has it
 	configFile = "beacon-config.yaml"
-	// depositsFile has the validators of a genesis state that is made of the cluster's keys.
+	// depositsFile has the validators of the genesis state, if these validators use the cluster's
+	// keys.
 	depositsFile = "genesis-deposits.json"
 	// genesisDelay lets all programs start before the first slot.
 	genesisDelay = 5 // slots
@@ -42,7 +43,7 @@ var depositContract = params.HoodiChainConfig.DepositContractAddress
 //go:embed config.yaml
 var configTemplate string
 
-// gethConfig switches off what no flag does: the peer-to-peer port.
+// gethConfig disables the peer-to-peer port, because no flag of geth can do that.
 const gethConfig = "[Node.P2P]\nListenAddr = \"\"\nNoDial = true\n"
 
 func (d *Devnet) startChain(ctx context.Context, geth string) error {
@@ -80,7 +81,7 @@ func (d *Devnet) startChain(ctx context.Context, geth string) error {
 			"--p2p-allowlist", loopback+"/32", "--min-sync-peers", "0", "--minimum-peers-per-subnet", "0",
 			"--rpc-host", loopback, "--rpc-port", rpc, "--http-host", loopback, "--http-port", api,
 			"--execution-endpoint", "http://"+net.JoinHostPort(loopback, engine), "--jwt-secret", d.Path("jwt"),
-			// the judge reads old states
+			// Keep a state for each epoch, because the check of duties reads old states.
 			"--slots-per-archive-point", strconv.FormatUint(d.FirstSlot(1), 10))...),
 	)
 }

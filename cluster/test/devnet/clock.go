@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// pollTime is long, because the beacon node shares the machine.
-const pollTime = 250 * time.Millisecond
+// pollInterval is long, because the beacon node shares the machine.
+const pollInterval = 250 * time.Millisecond
 
-// FirstSlot is that of an epoch.
+// FirstSlot is the first slot of an epoch.
 func (d *Devnet) FirstSlot(epoch uint64) uint64 { return epoch * slotsPerEpoch[d.Preset] }
 
 // EpochOf is the epoch of a slot.
@@ -29,21 +29,21 @@ func (d *Devnet) Now() uint64 { return uint64(max(0, time.Since(d.genesis)/d.Slo
 // AwaitSlot waits for the start of a slot.
 func (d *Devnet) AwaitSlot(ctx context.Context, slot uint64) error {
 	for time.Now().Before(d.TimeOf(slot)) {
-		if err := d.pause(ctx, min(pollTime, time.Until(d.TimeOf(slot)))); err != nil {
+		if err := d.pause(ctx, min(pollInterval, time.Until(d.TimeOf(slot)))); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// Await polls a condition for some epochs at most.
+// Await polls a condition for at most the given number of epochs.
 func (d *Devnet) Await(ctx context.Context, what string, epochs uint64, done func() bool) error {
 	for last := d.Now() + d.FirstSlot(epochs); !done(); {
 		if d.Now() > last {
 			return fmt.Errorf("waited %d epochs for %s: see the logs in %s; a busy machine needs a longer SLOT",
 				epochs, what, d.Dir)
 		}
-		if err := d.pause(ctx, pollTime); err != nil {
+		if err := d.pause(ctx, pollInterval); err != nil {
 			return err
 		}
 	}

@@ -1,5 +1,5 @@
 // Package devnet runs a real beacon chain with a Keysteward cluster on loopback: geth, Prysm's
-// beacon node and validator clients, and three nodes with TLS. A [Judge] tells from the chain which
+// beacon node and validator clients, and three nodes with TLS. A [Judge] checks on the chain which
 // duties were done.
 package devnet
 
@@ -23,18 +23,20 @@ import (
 
 // The validators of the genesis state have Prysm's well-known interop keys.
 const (
-	// ControlKeys, from index 0, finalize the chain by themselves and never use Keysteward.
+	// ControlKeys is the size of the control group: the validators from index 0 on, which never use
+	// Keysteward and are enough to finalize the chain.
 	ControlKeys = 64
-	// OutsideKeys follow them. They run in the validator client named Outside, from which they can
-	// move in.
+	// OutsideKeys is the number of validators that follow the control group. They run in the
+	// validator client named Outside, and a test can migrate them from there into the cluster.
 	OutsideKeys = 16
 	Outside     = "outside"
 )
 
-// ForkEpoch is where Fulu follows Electra.
+// ForkEpoch is the epoch in which the chain forks from Electra to Fulu.
 const ForkEpoch = 9
 
-// Devnet is a running chain and cluster. Close it. Its other methods are safe for concurrent use.
+// Devnet is a running chain and cluster. The caller must call Close. Its other methods are safe for
+// concurrent use.
 type Devnet struct {
 	Options
 	Nodes *local.Nodes
@@ -117,7 +119,8 @@ func (d *Devnet) open(ctx context.Context) (err error) {
 	return err
 }
 
-// startNodes gives no flag that the beacon node can answer.
+// startNodes starts the cluster. It sets no flag whose value the nodes can get from the beacon
+// node.
 func (d *Devnet) startNodes(ctx context.Context) error {
 	err := d.Await(ctx, "the beacon node", 2, func() bool {
 		_, err := Ask[struct{}](ctx, d, "/eth/v1/beacon/genesis", "")
@@ -136,7 +139,7 @@ func (d *Devnet) startNodes(ctx context.Context) error {
 			"--signer-addr", signer.Host,
 			// so that the cluster can send stake changes
 			"--withdrawal-address", d.Nodes.FundedAddress().Hex(),
-			"--compounding", // else top-ups are paid out at once
+			"--compounding", // Without it, top-ups would be paid out at once.
 			"--witness", "operator", "--rest-after-proof", (2 * d.EpochTime()).String(),
 		}, beacon, d.NodeFlags)
 	}, nil)
@@ -149,7 +152,7 @@ func (d *Devnet) startNodes(ctx context.Context) error {
 // Close kills all processes and keeps the folder.
 func (d *Devnet) Close() error { return d.Nodes.Close() }
 
-// Path is that of a file in the devnet's folder.
+// Path returns the path of a file in the devnet's folder.
 func (d *Devnet) Path(elements ...string) string {
 	return filepath.Join(append([]string{d.Dir}, elements...)...)
 }
@@ -176,7 +179,7 @@ func (d *Devnet) Stop(ctx context.Context, name string) error {
 	if err := d.Nodes.SignalProgram(name, syscall.SIGTERM); err != nil {
 		return err
 	}
-	return d.Await(ctx, "the end of "+name, 2, func() bool { return closed(ended) })
+	return d.Await(ctx, "the end of "+name, 2, func() bool { return isClosed(ended) })
 }
 
 // Broken returns an error if a launched program has ended unexpectedly.
@@ -184,14 +187,14 @@ func (d *Devnet) Broken() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for name, ended := range d.running {
-		if closed(ended) {
+		if isClosed(ended) {
 			return fmt.Errorf("%s has stopped. End of %s:\n%s", name, d.Path(name, "log"), d.Nodes.LogTail(name))
 		}
 	}
 	return nil
 }
 
-func closed(c <-chan struct{}) bool {
+func isClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:
 		return true

@@ -11,7 +11,8 @@ import (
 // Kind is a kind of duty that leaves a trace on the chain.
 type Kind string
 
-// Aggregations leave none: any member of a committee can stand in.
+// Aggregations are not listed. They leave no trace of a single validator, because any member of a
+// committee can aggregate in its place.
 const (
 	Attestation Kind = "attestations"
 	Block       Kind = "blocks"
@@ -25,7 +26,7 @@ type Duty struct {
 	Done            bool // the canonical chain has it
 }
 
-// Duties returns all duties of an epoch, which are known once the next one has ended.
+// Duties returns all duties of an epoch, which are known once the next epoch has ended.
 func (d *Devnet) Duties(ctx context.Context, epoch uint64) ([]Duty, error) {
 	if err := d.AwaitSlot(ctx, d.FirstSlot(epoch+2)+1); err != nil {
 		return nil, err
@@ -38,7 +39,8 @@ func (d *Devnet) Duties(ctx context.Context, epoch uint64) ([]Duty, error) {
 	return append(attestations, others...), err
 }
 
-// attestations are done if their source or target was rewarded. During an inactivity leak none is.
+// attestations counts an attestation as done if its source or target vote was rewarded. During an
+// inactivity leak no vote is rewarded, so no attestation counts as done.
 func (d *Devnet) attestations(ctx context.Context, epoch uint64) (list []Duty, err error) {
 	rewards, err := Ask[struct {
 		Total []struct {
@@ -65,8 +67,9 @@ func (d *Devnet) attestations(ctx context.Context, epoch uint64) (list []Duty, e
 	return list, err
 }
 
-// blocksAndSyncMessages counts a sync message for each seat, in the slot before the block that has
-// it. Without that block there is no such duty.
+// blocksAndSyncMessages counts one sync message for each seat of the sync committee, in the slot
+// before the block that includes the message. If that block is missing, the sync messages do not
+// count as duties.
 func (d *Devnet) blocksAndSyncMessages(ctx context.Context, epoch uint64) (list []Duty, err error) {
 	proposers, err := d.Proposers(ctx, epoch)
 	if err != nil {

@@ -14,13 +14,13 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// firstDepositor is an account of its own, because the cluster reports any foreign transaction of
-// its funding account.
+// firstDepositor is a separate account, because the cluster reports every transaction from its
+// funding account that the cluster did not send itself.
 var firstDepositor = crypto.ToECDSAUnsafe(crypto.Keccak256([]byte("the first deposit of a Keysteward devnet")))
 
 // makeFirstDeposit must run before Fulu. Prysm processes no deposit until
-// deposit_requests_start_index is set, and only a deposit during Electra sets it. This one has no
-// valid signature, so it creates no validator.
+// deposit_requests_start_index is set, and only a deposit during Electra sets it. The deposit made
+// here has no valid signature, so it creates no validator.
 func (d *Devnet) makeFirstDeposit(ctx context.Context) error {
 	secret, err := validator.SecretKeyFromBytes(append(make([]byte, 31), 1))
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 // Forever is the end of a shift that lasts as long as the test.
 const Forever = math.MaxUint64
 
-// Shift is a time in which some validators must do all their duties. Shifts can overlap, and share
-// a name.
+// Shift is a range of slots in which some validators must do all their duties. Shifts can overlap,
+// and several shifts can have the same name.
 type Shift struct {
 	Name       string
 	Validators []uint64
@@ -33,10 +33,11 @@ func (j *Judge) Expect(s Shift) {
 	j.shifts = append(j.shifts, s)
 }
 
-// Verdict writes the figures for the duties of each epoch from first on. A slot in which the
-// control group missed a duty is left out, with the slots before and after it: the machine was
-// busy. The error lists the duties that were missed in the others. It is also an error if less than
-// two thirds of the slots are left, or no attestation of a name.
+// Verdict writes the figures for the duties of each epoch from first on. If the control group (see
+// [ControlKeys]) missed a duty, the machine was busy, so that slot and its two neighbors are left
+// out. The error lists the duties that were missed in the remaining slots. It is also an error if
+// less than two thirds of the slots remain, or if no attestation remains for the shifts of some
+// name.
 func (j *Judge) Verdict(out io.Writer, first uint64, epochs [][]Duty) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -92,7 +93,8 @@ func (j *Judge) names() (names []string) {
 	return slices.Compact(names)
 }
 
-// covers selects the duties in the shifts of a name, or in any if it is empty.
+// covers selects the duties in the shifts with the given name, or in all shifts if the name is
+// empty.
 func (j *Judge) covers(name string) func(Duty) bool {
 	return func(d Duty) bool {
 		return slices.ContainsFunc(j.shifts, func(s Shift) bool {

@@ -82,8 +82,8 @@ func ReadOptions(getenv func(string) string, root string) (Options, error) {
 	return o, err
 }
 
-// findPrysm looks in the folder, or in PATH if that is empty. It never mixes the two: their presets
-// can differ.
+// findPrysm looks in the folder, or in PATH if folder is "". It never mixes programs from both,
+// because their presets can differ.
 func findPrysm(folder string) (map[string]string, error) {
 	paths := map[string]string{}
 	var missing []string

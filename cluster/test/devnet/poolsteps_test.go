@@ -239,7 +239,7 @@ func (p *poolPod) terminate(other *poolPod) {
 		proxies[pod] = pod.signal(pod.name+"-proxy", syscall.SIGTERM)
 	}
 	for pod, ended := range proxies {
-		p.await(p.T, "the end of the proxy of "+pod.name, 4, func() bool { return closed(ended) })
+		p.await(p.T, "the end of the proxy of "+pod.name, 4, func() bool { return isClosed(ended) })
 		pod.signal(pod.name, syscall.SIGTERM)
 	}
 }

@@ -2,7 +2,7 @@
 //
 // All broken builds of a test are one program. It is compiled with the go command's -overlay, so
 // the source files stay as they are. In the overlay, each edited function begins with edited copies
-// of its body, and an environment variable selects among them.
+// of its body, and an environment variable selects which copy runs.
 package brokenbuild
 
 import (

@@ -15,9 +15,10 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 )
 
-const manager = "rsync"
+const fieldManager = "rsync"
 
-// job is one call of InstallApp or UninstallApp for an AppContext.
+// job is one call of InstallApp or UninstallApp for an AppContext, which is the set of keys in etcd
+// that describes one deployment to EMCO's rsync.
 type job struct {
 	*Rsync
 
@@ -36,7 +37,7 @@ func (r *Rsync) handle(id string, install bool) {
 		do = j.install
 		from = "Created"
 	}
-	if now := r.status(root); now != from && !strings.HasPrefix(now, "Instantiat") {
+	if current := r.status(root); current != from && !strings.HasPrefix(current, "Instantiat") {
 		return
 	}
 	r.setStatus(root, verb+"ing")
@@ -88,14 +89,14 @@ func (j job) install(createOnly, names []string) bool {
 
 func (j job) withLabels(content object) *unstructured.Unstructured {
 	o := &unstructured.Unstructured{Object: content}
-	all := map[string]string{label: j.bundle}
+	all := map[string]string{deploymentLabel: j.bundle}
 	maps.Copy(all, o.GetLabels())
 	o.SetLabels(all)
 	return o
 }
 
 func (j job) create(o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
-	return resourceOf(j.kube, o).Create(j.ctx, o, metav1.CreateOptions{FieldManager: manager})
+	return resourceOf(j.kube, o).Create(j.ctx, o, metav1.CreateOptions{FieldManager: fieldManager})
 }
 
 // apply does a client-side apply, like kubectl apply. The real rsync sends a strategic merge patch,
@@ -116,7 +117,7 @@ func (j job) apply(o *unstructured.Unstructured) (*unstructured.Unstructured, er
 		last, encode(o.Object), encode(live.Object))
 	if err == nil {
 		patched, err := resourceOf(j.kube, o).Patch(j.ctx, o.GetName(), types.MergePatchType, patch,
-			metav1.PatchOptions{FieldManager: manager})
+			metav1.PatchOptions{FieldManager: fieldManager})
 		if err == nil {
 			return patched, nil
 		}
@@ -129,17 +130,17 @@ func (j job) apply(o *unstructured.Unstructured) (*unstructured.Unstructured, er
 func (j job) approve(csr *unstructured.Unstructured, approval object) error {
 	conditions, _, _ := unstructured.NestedSlice(csr.Object, "status", "conditions")
 	csr.Object["status"] = object{"conditions": append(conditions, approval)}
-	if _, err := j.kube.Resource(requests).Update(j.ctx, csr, metav1.UpdateOptions{}, "approval"); err != nil {
+	if _, err := j.kube.Resource(csrResource).Update(j.ctx, csr, metav1.UpdateOptions{}, "approval"); err != nil {
 		return err
 	}
 	_, err := j.apply(j.withLabels(object{
 		"apiVersion": "k8splugin.io/v1alpha1",
 		"kind":       "ResourceBundleState",
 		"metadata":   object{"name": j.bundle, "namespace": "default"},
-		"spec":       object{"selector": object{"matchLabels": object{label: j.bundle}}},
+		"spec":       object{"selector": object{"matchLabels": object{deploymentLabel: j.bundle}}},
 	}))
-	j.owned.Go(func() {
-		watchObjects(j.ctx, bundles(j.kube), label+"="+j.bundle,
+	j.goroutines.Go(func() {
+		watchObjects(j.ctx, bundles(j.kube), deploymentLabel+"="+j.bundle,
 			func(event watch.EventType, o *unstructured.Unstructured) bool {
 				if event == watch.Deleted || read[string](j.Rsync, j.root) == "" {
 					return false

@@ -1,5 +1,7 @@
-// Package emcotest has fakes of EMCO's rsync and monitor for tests. They work on a real etcd and a
-// real API server, and share no code with EMCO or with the clients under test.
+// Package emcotest has fakes of two services of EMCO, a multi-cluster orchestrator. Its rsync
+// (unrelated to the Unix tool) applies objects to Kubernetes clusters, and its monitor reports
+// their status. The fakes work on a real etcd and a real API server, and share no code with EMCO or
+// with the clients under test.
 package emcotest
 
 import (
@@ -24,13 +26,13 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-const label = "emco/deployment-id"
+const deploymentLabel = "emco/deployment-id"
 
 var (
 	//go:embed crd.yaml
 	crd []byte
 
-	requests = certificates.SchemeGroupVersion.WithResource("certificatesigningrequests")
+	csrResource = certificates.SchemeGroupVersion.WithResource("certificatesigningrequests")
 )
 
 func bundles(kube dynamic.Interface) dynamic.ResourceInterface {
@@ -64,16 +66,17 @@ func StartMonitor(t testing.TB, admin *rest.Config) *Monitor {
 		_, err := bundles(m.kube).List(ctx, metav1.ListOptions{})
 		return err == nil
 	}, time.Minute, 20*time.Millisecond)
-	var owned sync.WaitGroup
-	t.Cleanup(owned.Wait)
-	for _, of := range []dynamic.ResourceInterface{bundles(m.kube), m.kube.Resource(requests)} {
-		owned.Go(func() {
-			watchObjects(ctx, of, label, func(event watch.EventType, o *unstructured.Unstructured) bool {
-				if event == watch.Added || o.GetNamespace() == "" {
-					m.Report(ctx, o.GetLabels()[label])
-				}
-				return true
-			})
+	var goroutines sync.WaitGroup
+	t.Cleanup(goroutines.Wait)
+	for _, resource := range []dynamic.ResourceInterface{bundles(m.kube), m.kube.Resource(csrResource)} {
+		goroutines.Go(func() {
+			watchObjects(ctx, resource, deploymentLabel,
+				func(event watch.EventType, o *unstructured.Unstructured) bool {
+					if event == watch.Added || o.GetNamespace() == "" {
+						m.Report(ctx, o.GetLabels()[deploymentLabel])
+					}
+					return true
+				})
 		})
 	}
 	return m
@@ -82,14 +85,14 @@ func StartMonitor(t testing.TB, admin *rest.Config) *Monitor {
 // watchObjects watches objects while do returns true.
 func watchObjects(
 	ctx context.Context,
-	of dynamic.ResourceInterface,
+	resource dynamic.ResourceInterface,
 	selector string,
 	do func(watch.EventType, *unstructured.Unstructured) bool,
 ) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	for ctx.Err() == nil {
-		w, err := of.Watch(ctx, metav1.ListOptions{LabelSelector: selector, ResourceVersion: "0"})
+		w, err := resource.Watch(ctx, metav1.ListOptions{LabelSelector: selector, ResourceVersion: "0"})
 		if err != nil {
 			continue
 		}
@@ -114,7 +117,7 @@ func (m *Monitor) SetEdit(clusterID string, edit Edit) {
 func (m *Monitor) Report(ctx context.Context, name string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	list, err := m.kube.Resource(requests).List(ctx, metav1.ListOptions{LabelSelector: label + "=" + name})
+	list, err := m.kube.Resource(csrResource).List(ctx, metav1.ListOptions{LabelSelector: deploymentLabel + "=" + name})
 	if err != nil || len(list.Items) == 0 {
 		return
 	}

@@ -22,10 +22,10 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// Rsync is a fake rsync that serves InstallApp and UninstallApp for one Kubernetes cluster. It
-// copies the quirks of the real rsync. It stops at the first object that it cannot apply,
-// overwrites what kubectl applied, approves any CSR, and deletes namespaces. It fails to delete an
-// object that is missing. It reports success even if patches or deletions failed.
+// Rsync is a fake of EMCO's deployment service rsync. It serves InstallApp and UninstallApp for one
+// Kubernetes cluster. It copies the quirks of the real rsync. It stops at the first object that it
+// cannot apply, overwrites what kubectl applied, approves any CSR, and deletes namespaces. It fails
+// to delete an object that is missing. It reports success even if patches or deletions failed.
 type Rsync struct {
 	// Address is the host and port on which the fake listens.
 	Address string
@@ -33,11 +33,11 @@ type Rsync struct {
 	// NoDelete makes deletions fail.
 	Away, Down, NoDelete atomic.Bool
 
-	ctx     context.Context
-	kv      etcd.KVClient
-	kube    dynamic.Interface
-	cluster string
-	owned   sync.WaitGroup
+	ctx        context.Context
+	kv         etcd.KVClient
+	kube       dynamic.Interface
+	cluster    string
+	goroutines sync.WaitGroup
 
 	mu sync.Mutex
 	// queues has the pending calls of each context: true for InstallApp, false for UninstallApp.
@@ -60,10 +60,10 @@ func StartRsync(t testing.TB, etcdAddress, cluster string, admin *rest.Config) *
 		queues:  make(map[string][]bool),
 	}
 	server := grpc.NewServer(grpc.UnknownServiceHandler(r.serve), grpc.WaitForHandlers(true))
-	r.owned.Go(func() { _ = server.Serve(listener) })
+	r.goroutines.Go(func() { _ = server.Serve(listener) })
 	t.Cleanup(func() {
 		server.Stop()
-		r.owned.Wait()
+		r.goroutines.Wait()
 		_ = conn.Close()
 	})
 	return r
@@ -102,7 +102,7 @@ func (r *Rsync) Queue(id string, install bool) error {
 	}
 	r.queues[id] = append(r.queues[id], install)
 	if len(r.queues[id]) == 1 {
-		r.owned.Go(func() {
+		r.goroutines.Go(func() {
 			for more := true; more; install, more = r.next(id) {
 				r.handle(id, install)
 			}

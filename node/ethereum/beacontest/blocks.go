@@ -111,7 +111,7 @@ func (b Block) encode(payloadField, payload string) string {
 	})
 	attesters := listOf(b.Slashings.Attesters, func(pair [2][]uint64) string {
 		return fmt.Sprintf(`{"attestation_1":{"attesting_indices":%s},"attestation_2":{"attesting_indices":%s}}`,
-			numbers(pair[0]), numbers(pair[1]))
+			jsonNumbers(pair[0]), jsonNumbers(pair[1]))
 	})
 	return fmt.Sprintf(`{"message":{"slot":"%d",`+
 		`"proposer_index":"%d","parent_root":"%#x","body":{"proposer_slashings":%s,`+

@@ -16,8 +16,9 @@ type Faults struct {
 	Delay       time.Duration
 	Hangs, Down bool
 
-	// The node reports these in its sync status. ExecutionOffline implies the other two, because a
-	// real node without an execution client soon falls behind, or imports blocks unverified.
+	// The node reports these three flags in its sync status. ExecutionOffline implies the other
+	// two, because a real node without an execution client soon falls behind, or imports blocks
+	// unverified.
 	Syncing, Optimistic, ExecutionOffline bool
 	// OptimisticAnswers marks states and blocks as unverified.
 	OptimisticAnswers bool

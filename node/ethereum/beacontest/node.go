@@ -47,7 +47,7 @@ type Request struct {
 	// Keys has the validators that a request for validators names.
 	Keys []validator.PublicKey
 
-	// parameters has those of the path and those of the query.
+	// parameters has both the path parameters and the query parameters.
 	parameters map[string]string
 }
 
@@ -99,8 +99,8 @@ func (n *Node) Take(suffix string) []Request {
 	return slices.DeleteFunc(all, func(q Request) bool { return !strings.HasSuffix(q.Path, suffix) })
 }
 
-// Prepare creates the answer to a GET request in advance, so that a benchmark does not measure
-// that. It replaces Intercept.
+// Prepare creates the answer to a GET request in advance, so that a benchmark does not measure its
+// creation. Prepare overwrites Intercept.
 func (n *Node) Prepare(uri string) {
 	op, q, err := parseRequest(n.tb.Context(),
 		httptest.NewRequestWithContext(n.tb.Context(), http.MethodGet, uri, nil), "")

@@ -90,7 +90,7 @@ func (n *Node) validators(q Request) Answer {
 			found = append(found, v.encode(key, status))
 		}
 	}
-	return n.fromChain(q, "", list(found))
+	return n.fromChain(q, "", jsonList(found))
 }
 
 func (n *Node) deposits(q Request) Answer {
@@ -109,10 +109,11 @@ func (n *Node) committees(q Request) Answer {
 	var all []string
 	for _, slot := range n.slotsOf(q.number("epoch")) {
 		for index, members := range n.Committees(slot) {
-			all = append(all, fmt.Sprintf(`{"index":"%d","slot":"%d","validators":%s}`, index, slot, numbers(members)))
+			all = append(all, fmt.Sprintf(`{"index":"%d","slot":"%d","validators":%s}`,
+				index, slot, jsonNumbers(members)))
 		}
 	}
-	return n.fromChain(q, "", list(all))
+	return n.fromChain(q, "", jsonList(all))
 }
 
 func (n *Node) syncCommittee(q Request) Answer {
@@ -123,7 +124,7 @@ func (n *Node) syncCommittee(q Request) Answer {
 	if seats == nil {
 		return Refusal(http.StatusInternalServerError)
 	}
-	return n.fromChain(q, "", fmt.Sprintf(`{"validators":%s,"validator_aggregates":[%[1]s]}`, numbers(seats)))
+	return n.fromChain(q, "", fmt.Sprintf(`{"validators":%s,"validator_aggregates":[%[1]s]}`, jsonNumbers(seats)))
 }
 
 func (n *Node) proposers(q Request) Answer {
@@ -181,7 +182,8 @@ func (q Request) isForFinalized() bool { return strings.Contains(q.Path, "/final
 
 func (q Request) number(name string) uint64 { return parseNumber(q.parameters[name]) }
 
-// parseNumber reads a number of a request that has passed its check.
+// parseNumber parses a number from a request. It ignores errors, because the request has been
+// validated against the specification.
 func parseNumber(text string) uint64 {
 	number, _ := strconv.ParseUint(text, 10, 64)
 	return number
@@ -195,7 +197,7 @@ func checkpoint(epoch uint64, root Root) string {
 	return fmt.Sprintf(`{"epoch":"%d","root":"%#x"}`, epoch, root)
 }
 
-func numbers(values []uint64) string {
+func jsonNumbers(values []uint64) string {
 	return listOf(values, func(value uint64) string { return `"` + strconv.FormatUint(value, 10) + `"` })
 }
 
@@ -204,7 +206,7 @@ func listOf[T any](values []T, encode func(T) string) string {
 	for i, value := range values {
 		encoded[i] = encode(value)
 	}
-	return list(encoded)
+	return jsonList(encoded)
 }
 
-func list(encoded []string) string { return "[" + strings.Join(encoded, ",") + "]" }
+func jsonList(encoded []string) string { return "[" + strings.Join(encoded, ",") + "]" }

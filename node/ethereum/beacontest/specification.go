@@ -24,9 +24,9 @@ import (
 
 const (
 	mediaType = "application/json"
-	// maxChecked exempts lists of mainnet's size from the check, which would take longer than their
-	// tests. It is in bytes.
-	maxChecked = 1 << 20
+	// maxCheckedBytes is the size of the largest answer that is checked against the specification.
+	// Checking a list of mainnet's size would take longer than the test that uses it.
+	maxCheckedBytes = 1 << 20
 )
 
 //go:embed beacon-api.yaml
@@ -85,7 +85,7 @@ func parseKeys(body string) ([]validator.PublicKey, error) {
 
 func (op operation) checkAnswer(a Answer) error {
 	content := cmp.Or(op.Responses.Status(a.Status), op.Responses.Default()).Value.Content.Get(mediaType)
-	if content == nil || len(a.Body) > maxChecked {
+	if content == nil || len(a.Body) > maxCheckedBytes {
 		return nil
 	}
 	return checkOnce(content, a.Body, func() error {
@@ -98,20 +98,20 @@ func (op operation) checkAnswer(a Answer) error {
 }
 
 var (
-	passed sync.Map
-	seed   = maphash.MakeSeed()
+	passedChecks sync.Map
+	hashSeed     = maphash.MakeSeed()
 )
 
 // checkOnce skips the check if the same body has passed it for the same subject. The tests of a
 // package repeat most messages.
 func checkOnce(subject any, body string, check func() error) error {
-	key := [2]any{subject, maphash.String(seed, body)}
-	if _, known := passed.Load(key); known {
+	key := [2]any{subject, maphash.String(hashSeed, body)}
+	if _, known := passedChecks.Load(key); known {
 		return nil
 	}
 	err := check()
 	if err == nil {
-		passed.Store(key, nil)
+		passedChecks.Store(key, nil)
 	}
 	return err
 }

@@ -18,7 +18,7 @@ type State struct {
 	SlotsPerEpoch uint64
 	// Spec has the other constants of the chain's configuration.
 	Spec map[string]any
-	// Fork is the version that answers name.
+	// Fork is the fork name in the "version" field of answers.
 	Fork string
 
 	HeadSlot, FinalizedEpoch uint64
@@ -50,8 +50,8 @@ func (s *State) Extend(b Block) {
 // in epoch 95.
 type Validator struct {
 	Index int
-	// Status is that in the head state, and FinalStatus that in the finalized one. A state lacks
-	// the validator if its status is "".
+	// Status is the status in the head state, and FinalStatus is the status in the finalized state.
+	// A state lacks the validator if its status is "".
 	Status, FinalStatus string
 	Slashed             bool
 	EffectiveGwei       uint64

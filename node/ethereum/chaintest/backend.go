@@ -32,11 +32,11 @@ import (
 // blocksPerEpoch is the distance between two finalized blocks.
 const blocksPerEpoch = 32
 
-// blocksBuilt counts the blocks of all chains and branches, so that no two of them are equal.
+// blocksBuilt counts the blocks of all chains and branches, so that no two blocks are equal.
 var blocksBuilt atomic.Int64
 
-// Backend is go-ethereum with its own block builder, transaction pool and JSON-RPC methods. It does
-// one thing at a time, and each has taken full effect when the call returns: a transaction that was
+// Backend is go-ethereum with its own block builder, transaction pool and JSON-RPC methods. It runs
+// one call at a time, and each call has taken full effect when it returns: a transaction that was
 // accepted is in the next block, and a new block's receipts can be read. A block whose number is a
 // multiple of 32 is finalized at once.
 type Backend struct {
@@ -65,8 +65,8 @@ func newBackend(t testing.TB, genesis *core.Genesis) *Backend {
 	b := &Backend{t: t, geth: geth, rpc: server, jobs: make(chan func() error), outcomes: make(chan error)}
 
 	// Every block writes its own entries of the transaction index, so the background indexer is
-	// told that none are missing. It reads this at the next head. Until then, go-ethereum answers
-	// requests for unknown receipts with an error.
+	// told that none are missing. The indexer reads this mark at the next head. Until then,
+	// go-ethereum answers requests for unknown receipts with an error.
 	rawdb.WriteTxIndexTail(geth.ChainDb(), 0)
 	require.NoError(t, b.setHead(geth.BlockChain().Genesis()))
 	require.Eventually(t, geth.BlockChain().TxIndexDone, time.Minute, time.Millisecond)

@@ -13,10 +13,10 @@ import (
 
 // ServeInProcess returns a URL for which [http.DefaultTransport] calls the handler directly. Tests
 // in virtual time need this: that transport shares its connections with all other tests, and a
-// bubble must share no channel.
+// synctest bubble must not share channels with code outside it.
 func ServeInProcess(t testing.TB, handler http.Handler) (url string) {
 	t.Helper()
-	// No real server gets this address.
+	// Hold the port, so that no real server gets this address.
 	port, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	address := port.Addr().String()

@@ -1,4 +1,5 @@
-// Package statetest provides a replicated state with one replica.
+// Package statetest provides the state machine without Raft, with a seed installed, for tests of
+// the Ethereum packages.
 package statetest
 
 import (

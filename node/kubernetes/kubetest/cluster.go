@@ -37,11 +37,12 @@ type Cluster struct {
 	core   *core.CoreV1Client
 	signer *rsa.PrivateKey // signer signs service-account tokens.
 
-	etcd     *process
-	etcds    int // etcds counts the etcd processes started so far. Each has its own data.
-	server   *process
-	signing  bool // signing is set if the cluster runs kube-controller-manager.
-	managers *process
+	etcd *process
+	// etcdStarts counts the etcd processes started so far. Each has its own data.
+	etcdStarts        int
+	server            *process
+	signing           bool // signing is set if the cluster runs kube-controller-manager.
+	controllerManager *process
 }
 
 // Option changes what [Start] starts.
@@ -103,7 +104,7 @@ func (c *Cluster) finish() {
 	c.core, err = core.NewForConfig(c.Admin)
 	require.NoError(c.t, err)
 	c.Kubeconfig = c.pki.kubeconfig("keysteward", c.pki.config(c.port, "keysteward"))
-	c.mayReview("keysteward")
+	c.allowTokenReviews("keysteward")
 }
 
 // Stop stops the API server and keeps its data. Connections are refused.
@@ -124,18 +125,18 @@ func (c *Cluster) Rebuild() {
 	c.etcd.stop()
 	c.startEtcd()
 	c.Restart()
-	c.mayReview("keysteward")
+	c.allowTokenReviews("keysteward")
 }
 
 // StopSigner stops kube-controller-manager: nothing is signed, no namespace is deleted.
-func (c *Cluster) StopSigner() { c.managers.stop() }
+func (c *Cluster) StopSigner() { c.controllerManager.stop() }
 
 // StartSigner starts kube-controller-manager, which begins to work a second or two later. The API
 // server must already be running, because kube-controller-manager exits after waiting ten seconds
 // for it.
 func (c *Cluster) StartSigner() {
 	c.t.Helper()
-	c.managers = start(c.t, c.dir, "kube-controller-manager", c.managerFlags()...)
+	c.controllerManager = start(c.t, c.dir, "kube-controller-manager", c.managerFlags()...)
 }
 
 func (c *Cluster) awaitReady() {
@@ -164,8 +165,8 @@ const controllers = "certificatesigningrequest-signing-controller,certificatesig
 
 func (c *Cluster) startEtcd() {
 	c.t.Helper()
-	c.etcds++
-	c.etcd = start(c.t, c.dir, "etcd", "--data-dir", filepath.Join(c.dir, "etcd-"+strconv.Itoa(c.etcds)),
+	c.etcdStarts++
+	c.etcd = start(c.t, c.dir, "etcd", "--data-dir", filepath.Join(c.dir, "etcd-"+strconv.Itoa(c.etcdStarts)),
 		"--unsafe-no-fsync", "--log-level", "error",
 		"--listen-client-urls", etcdClients, "--advertise-client-urls", etcdNowhere,
 		"--listen-peer-urls", etcdPeers,

@@ -16,8 +16,9 @@ import (
 )
 
 // Gateway starts a stand-in for a management server such as Rancher in front of the cluster. It
-// ends TLS, so the API server sees no client certificates. It passes requests with its own token on
-// as an administrator's. Others get 401, unless passesTokens returns true.
+// terminates TLS, so the API server sees no client certificates. It forwards requests that carry
+// the gateway's own token with an administrator's rights. Other requests get 401, or are forwarded
+// unchanged if passesTokens returns true.
 func (c *Cluster) Gateway(t testing.TB, passesTokens func() bool) (address string, kubeconfig []byte) {
 	t.Helper()
 	unchanged := proxyTo(t, rest.AnonymousClientConfig(c.Admin))
@@ -30,17 +31,17 @@ func (c *Cluster) Gateway(t testing.TB, passesTokens func() bool) (address strin
 	})
 }
 
-// GatewayWith is like [Cluster.Gateway], but others answers the requests that lack the gateway's
-// own token.
+// GatewayWith is like [Cluster.Gateway], but the handler others answers the requests that lack the
+// gateway's own token.
 func (c *Cluster) GatewayWith(t testing.TB, others http.HandlerFunc) (address string, kubeconfig []byte) {
 	t.Helper()
-	const own = "of-the-gateway"
+	const gatewayToken = "of-the-gateway"
 	asAdmin := proxyTo(t, c.Admin)
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		// Otherwise a quick answer closes the request's body while the proxy still reads it, and
 		// the proxy cuts the answer off.
 		_ = http.NewResponseController(w).EnableFullDuplex()
-		if r.Header.Get("Authorization") != "Bearer "+own {
+		if r.Header.Get("Authorization") != "Bearer "+gatewayToken {
 			others(w, r)
 			return
 		}
@@ -55,7 +56,7 @@ func (c *Cluster) GatewayWith(t testing.TB, others http.HandlerFunc) (address st
 	t.Cleanup(func() { _ = server.Config.Close() }) // server.Close would wait for watches.
 	kubeconfig, err = clientcmd.Write(api.Config{
 		Clusters:       map[string]*api.Cluster{"c": {Server: server.URL, CertificateAuthorityData: c.Admin.CAData}},
-		AuthInfos:      map[string]*api.AuthInfo{"u": {Token: own}},
+		AuthInfos:      map[string]*api.AuthInfo{"u": {Token: gatewayToken}},
 		Contexts:       map[string]*api.Context{"x": {Cluster: "c", AuthInfo: "u"}},
 		CurrentContext: "x",
 	})

@@ -33,13 +33,14 @@ type Grant struct {
 	Users, Groups []string
 }
 
-// Promise is what a logical cloud promises to one user when it is called ready.
+// Promise is what a logical cloud promises to one user when the cloud is reported as ready.
 type Promise struct {
-	// User is the name in the cloud's file, and LogsInAs is how the name in Kubernetes begins.
+	// User is the name in the cloud's file, and LogsInAs is a prefix of the user's name in
+	// Kubernetes.
 	User, LogsInAs string
-	// Namespace is that of the cloud.
+	// Namespace is the cloud's namespace.
 	Namespace string
-	// Grants are those of the whole cloud.
+	// Grants are all grants of the cloud, including the grants for other users.
 	Grants []Grant
 }
 
@@ -72,7 +73,7 @@ func (c *Cluster) Judge(ctx context.Context, kubeconfig []byte, p Promise) error
 	}
 	otherUser := rest.CopyConfig(c.Admin)
 	otherUser.Impersonate = rest.ImpersonationConfig{UserName: "kubetest-stranger", Groups: self.Groups}
-	ofEverybody, err := rightsIn(ctx, otherUser, metav1.NamespaceSystem)
+	commonRights, err := rightsIn(ctx, otherUser, metav1.NamespaceSystem)
 	if err != nil {
 		return err
 	}
@@ -92,14 +93,14 @@ func (c *Cluster) Judge(ctx context.Context, kubeconfig []byte, p Promise) error
 		if missing := promised.Difference(has); len(missing) > 0 {
 			return fmt.Errorf("missing rights in %s: %q", namespace, sets.List(missing))
 		}
-		if surplus := has.Difference(promised).Difference(ofEverybody); len(surplus) > 0 {
+		if surplus := has.Difference(promised).Difference(commonRights); len(surplus) > 0 {
 			return fmt.Errorf("surplus rights in %s: %q", namespace, sets.List(surplus))
 		}
 	}
 	return nil
 }
 
-func logIn(ctx context.Context, config *rest.Config, as string) (self authentication.UserInfo, err error) {
+func logIn(ctx context.Context, config *rest.Config, namePrefix string) (self authentication.UserInfo, err error) {
 	reviews, err := kubeclient.NewReviews(config)
 	if err == nil {
 		self, err = reviews.Self(ctx)
@@ -110,8 +111,8 @@ func logIn(ctx context.Context, config *rest.Config, as string) (self authentica
 	switch {
 	case err != nil:
 		return self, fmt.Errorf("no login: %w", err)
-	case !strings.HasPrefix(self.Username, as), slices.ContainsFunc(self.Groups, isSpecial):
-		return self, fmt.Errorf("logs in as %s of %q, expected %s", self.Username, self.Groups, as)
+	case !strings.HasPrefix(self.Username, namePrefix), slices.ContainsFunc(self.Groups, isSpecial):
+		return self, fmt.Errorf("logs in as %s of %q, expected %s", self.Username, self.Groups, namePrefix)
 	}
 	return self, nil
 }

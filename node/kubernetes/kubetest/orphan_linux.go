@@ -2,6 +2,6 @@ package kubetest
 
 import "syscall"
 
-// withParent makes the kernel kill a child process when the thread that started it exits. So no
+// dieWithParent makes the kernel kill a child process when the thread that started it exits. So no
 // child survives if the test binary is killed.
-func withParent() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }
+func dieWithParent() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }

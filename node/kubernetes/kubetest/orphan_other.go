@@ -4,5 +4,5 @@ package kubetest
 
 import "syscall"
 
-// withParent does nothing: only Linux can kill children with their parent.
-func withParent() *syscall.SysProcAttr { return nil }
+// dieWithParent does nothing: only Linux can kill children with their parent.
+func dieWithParent() *syscall.SysProcAttr { return nil }

@@ -37,11 +37,11 @@ func (c *Cluster) CreatePod(namespace, name string) (uid string) {
 	_, err = c.core.ServiceAccounts(namespace).Create(ctx,
 		&v1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: ServiceAccount}}, createOptions)
 	require.True(c.t, err == nil || apierrors.IsAlreadyExists(err), "%v", err)
-	no := false
+	automount := false
 	pod, err := c.core.Pods(namespace).Create(ctx, &v1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: name},
 		Spec: v1.PodSpec{
-			ServiceAccountName: ServiceAccount, AutomountServiceAccountToken: &no,
+			ServiceAccountName: ServiceAccount, AutomountServiceAccountToken: &automount,
 			Containers: []v1.Container{{Name: "c", Image: "none"}},
 		},
 	}, createOptions)
@@ -52,9 +52,9 @@ func (c *Cluster) CreatePod(namespace, name string) (uid string) {
 // DeletePod deletes a pod without a grace period.
 func (c *Cluster) DeletePod(namespace, name string) {
 	c.t.Helper()
-	now := int64(0)
+	noGracePeriod := int64(0)
 	require.NoError(c.t, c.core.Pods(namespace).Delete(c.t.Context(), name, metav1.DeleteOptions{
-		GracePeriodSeconds: &now,
+		GracePeriodSeconds: &noGracePeriod,
 	}))
 }
 
@@ -73,12 +73,16 @@ func (c *Cluster) AccountToken(namespace string, audiences ...string) string {
 	return c.token(namespace, audiences, nil)
 }
 
-func (c *Cluster) token(namespace string, audiences []string, to *authentication.BoundObjectReference) string {
+func (c *Cluster) token(namespace string, audiences []string, boundTo *authentication.BoundObjectReference) string {
 	c.t.Helper()
 	life := int64(tokenLife)
 	request, err := c.core.ServiceAccounts(namespace).CreateToken(c.t.Context(), ServiceAccount,
 		&authentication.TokenRequest{
-			Spec: authentication.TokenRequestSpec{Audiences: audiences, ExpirationSeconds: &life, BoundObjectRef: to},
+			Spec: authentication.TokenRequestSpec{
+				Audiences:         audiences,
+				ExpirationSeconds: &life,
+				BoundObjectRef:    boundTo,
+			},
 		}, createOptions)
 	require.NoError(c.t, err)
 	return request.Status.Token

@@ -35,7 +35,7 @@ func start(t testing.TB, dir, name string, args ...string) *process {
 	p.cmd.Dir = dir
 	p.cmd.Stdout = out
 	p.cmd.Stderr = out
-	p.cmd.SysProcAttr = withParent()
+	p.cmd.SysProcAttr = dieWithParent()
 	started := make(chan error)
 	go p.run(started)
 	require.NoError(t, <-started)
@@ -44,7 +44,7 @@ func start(t testing.TB, dir, name string, args ...string) *process {
 }
 
 // run starts the process and waits for it on one thread. That thread must outlive the process (see
-// withParent).
+// dieWithParent).
 func (p *process) run(started chan<- error) {
 	runtime.LockOSThread() // The thread is never unlocked, so it ends with the goroutine.
 	defer close(p.done)

@@ -29,7 +29,7 @@ func (c *Cluster) awaitSigner() {
 	approve(csr)
 	_, err = requests.UpdateApproval(ctx, probe, csr, metav1.UpdateOptions{})
 	require.NoError(c.t, err)
-	c.managers.await(c.t, func() bool {
+	c.controllerManager.await(c.t, func() bool {
 		csr, err := requests.Get(ctx, probe, metav1.GetOptions{})
 		return err == nil && len(csr.Status.Certificate) > 0
 	})

@@ -29,7 +29,7 @@ func (c *Cluster) UserKubeconfig(name string, rules ...rbacv1.PolicyRule) string
 	return c.pki.kubeconfig(name, c.pki.config(c.port, name))
 }
 
-func (c *Cluster) mayReview(user string) {
+func (c *Cluster) allowTokenReviews(user string) {
 	c.t.Helper()
 	c.bind(user+"-reviews", user, "system:auth-delegator")
 }

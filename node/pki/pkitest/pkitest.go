@@ -73,8 +73,8 @@ func (a *Authority) Intermediate(t testing.TB, name string, changes ...Change) *
 	return a.CrossSign(t, NewAuthority(t, name, changes...))
 }
 
-// CrossSign returns the other certificate authority with a second certificate, which this one has
-// issued.
+// CrossSign returns the other certificate authority with a second certificate, which the receiver
+// has issued.
 func (a *Authority) CrossSign(t testing.TB, other *Authority) *Authority {
 	t.Helper()
 	signed := &Authority{Certificate: sign(t, other.Certificate, a.Certificate, other.key, a.key), key: other.key}
@@ -168,9 +168,9 @@ func serial(t testing.TB) *big.Int {
 	return n
 }
 
-func sign(t testing.TB, template, parent *x509.Certificate, key, by *ecdsa.PrivateKey) *x509.Certificate {
+func sign(t testing.TB, template, parent *x509.Certificate, key, issuerKey *ecdsa.PrivateKey) *x509.Certificate {
 	t.Helper()
-	der, err := x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, by)
+	der, err := x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, issuerKey)
 	require.NoError(t, err)
 	c, err := x509.ParseCertificate(der)
 	require.NoError(t, err)

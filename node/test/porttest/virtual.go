@@ -22,7 +22,7 @@ func InVirtualTime(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	present := time.Now().Truncate(time.Second)
 	timetest.Run(t, func(t *testing.T) {
-		// virtual time begins in 2000, before the genesis of any chain
+		// Virtual time begins in 2000, before the genesis of any chain, so advance it to today.
 		time.Sleep(time.Until(present))
 		networks.Store(t, new(network))
 		t.Cleanup(func() { networks.Delete(t) })
@@ -31,7 +31,7 @@ func InVirtualTime(t *testing.T, test func(t *testing.T)) {
 }
 
 // Dialer returns the function that connects to the servers of a test in virtual time. For other
-// tests it returns nil, with which clients use sockets.
+// tests it returns nil, so that clients use real sockets.
 func Dialer(tb testing.TB) func(ctx context.Context, network, address string) (net.Conn, error) {
 	tb.Helper()
 	if n := networkOf(tb); n != nil {

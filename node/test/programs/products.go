@@ -8,8 +8,8 @@ import (
 	"syscall"
 )
 
-// product is a program of this module. Tests have their own builds, which leave those of `make
-// build` alone.
+// product is a program of this module. Tests build their own copies, and leave the programs of
+// `make build` alone.
 type product struct {
 	source string // the main package
 	tags   string
@@ -32,8 +32,8 @@ func (p product) build(root string) (string, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
 		return "", err
 	}
-	// The tests of several packages ask at once. The first one links the program, and the others
-	// find it up to date.
+	// The tests of several packages may ask for the program at once. The first test links the
+	// program, and the others find it up to date.
 	lock, err := os.Create(path + ".lock")
 	if err != nil {
 		return "", err

@@ -27,8 +27,8 @@ func Path(t testing.TB, name string) string {
 	return path
 }
 
-// Released returns the path of keysteward as a released commit builds it. The only build tag is
-// failpoints.
+// Released returns the path of keysteward, built from the commit of a release. The only supported
+// build tag is failpoints.
 func Released(t testing.TB, commit string, tag ...string) string {
 	t.Helper()
 	root, err := Root()
@@ -78,7 +78,7 @@ func Root() (string, error) {
 }
 
 // run returns the trimmed output of a program. The program survives the end of the calling test,
-// because others wait for it.
+// because other tests may be waiting for it.
 func run(dir, program string, args ...string) (string, error) {
 	cmd := exec.CommandContext(context.Background(), program, args...) //nolint:gosec // go, or our own script
 	var out, log bytes.Buffer

@@ -113,8 +113,9 @@ type fabricConn struct {
 	dialed   bool
 	peer     *fabricConn
 	opened   time.Time
-	// lot decides whether this is one of the connections that stall.
-	lot float64
+	// stallDraw is a random number in [0, 1). The connection can stall if it is below
+	// [Path.Stalls].
+	stallDraw float64
 
 	mu sync.Mutex
 	// inFlight has the packets that have not arrived yet. A timer runs for the first one.
@@ -130,7 +131,8 @@ type packet struct {
 
 func (f *Fabric) newConn(from, to string) *fabricConn {
 	addr := func(address string) net.Addr { return net.TCPAddrFromAddrPort(netip.MustParseAddrPort(address)) }
-	c := &fabricConn{fabric: f, from: from, to: to, opened: time.Now(), lot: rand.Float64()} //nolint:gosec // no secret
+	//nolint:gosec // no secret
+	c := &fabricConn{fabric: f, from: from, to: to, opened: time.Now(), stallDraw: rand.Float64()}
 	c.conn, c.inbox = connect(addr(from), addr(to))
 	return c
 }
@@ -174,13 +176,13 @@ func (c *fabricConn) send(data []byte) {
 
 // enqueueSlowly splits data into packets, each of which leaves once the bandwidth allows it.
 func (c *fabricConn) enqueueSlowly(data []byte, bandwidth int) {
-	leaves := time.Now()
-	if n := len(c.inFlight); n > 0 && c.inFlight[n-1].sent.After(leaves) {
-		leaves = c.inFlight[n-1].sent
+	sendTime := time.Now()
+	if n := len(c.inFlight); n > 0 && c.inFlight[n-1].sent.After(sendTime) {
+		sendTime = c.inFlight[n-1].sent
 	}
 	for part := range slices.Chunk(data, LargePacket+1) {
-		leaves = leaves.Add(time.Duration(len(part)) * time.Second / time.Duration(bandwidth))
-		c.inFlight = append(c.inFlight, packet{part, leaves})
+		sendTime = sendTime.Add(time.Duration(len(part)) * time.Second / time.Duration(bandwidth))
+		c.inFlight = append(c.inFlight, packet{part, sendTime})
 	}
 }
 
@@ -196,7 +198,7 @@ func (c *fabricConn) transmit(pauseIfLost time.Duration) {
 		age := time.Since(next.sent)
 		tooLarge := path.LosesLarge && len(next.data) > LargePacket
 		switch {
-		case c.lot < path.Stalls && c.opened.Before(path.StallsSince):
+		case c.stallDraw < path.Stalls && c.opened.Before(path.StallsSince):
 			c.ended = true // A stream cannot go on after a gap.
 			c.inFlight = nil
 			return

@@ -5,7 +5,8 @@ import (
 	"sync"
 )
 
-// Gate delays incoming data while it is shut, and drops outgoing data while it swallows.
+// Gate delays incoming data while it is shut, and drops outgoing data while swallows is set (see
+// [Gate.Set]).
 type Gate struct {
 	mu       sync.Mutex
 	open     *sync.Cond

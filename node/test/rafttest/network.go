@@ -15,7 +15,8 @@ import (
 	"github.com/keysteward/keysteward/node/link"
 )
 
-// All tests of a process share the network. They do not meet, because each has its own ports.
+// All tests of a process share the network. They do not interfere, because each test has its own
+// ports.
 var (
 	listeners sync.Map // The keys are addresses, and the values are of type *listener.
 	portsUsed atomic.Uint32
@@ -37,7 +38,7 @@ func Addresses(hosts ...string) []string {
 }
 
 // Link opens a member's port in the network in memory. The arguments advertise and security are
-// those of [link.Serve].
+// passed to [link.Serve].
 func Link(tb testing.TB, address, advertise string, security *link.Security) *link.Link {
 	tb.Helper()
 	k, err := link.Serve(Listen(tb, address), advertise, security)

@@ -22,13 +22,13 @@ const Patience = time.Minute
 
 // Run runs a test in virtual time, which advances only while all of the test's goroutines wait. So
 // neither a busy processor nor a slow disk causes a timeout. The nodes must use [Link], because a
-// goroutine that waits for a real socket stops the time. So does one that waits for a mutex, or
-// that never waits.
+// goroutine that waits for a real socket stops the time. A goroutine that waits for a mutex, or
+// that never waits, also stops the time.
 func Run(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	timetest.Run(t, func(t *testing.T) {
-		// Some goroutines of Raft wait for a timer before they notice a shutdown. One that is left
-		// after this fails the test.
+		// Some goroutines of Raft wait for a timer before they notice a shutdown. A goroutine that
+		// still runs after this wait fails the test.
 		t.Cleanup(func() { <-time.After(Patience) })
 		test(t)
 	})

@@ -40,8 +40,8 @@ func (w *Wires) Dialer(from string) func(context.Context, string) (net.Conn, err
 		}
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		way := [2]string{from, to}
-		if w.cut[way] {
+		direction := [2]string{from, to}
+		if w.cut[direction] {
 			_ = c.Close()
 			return nil, ErrCut
 		}
@@ -50,8 +50,8 @@ func (w *Wires) Dialer(from string) func(context.Context, string) (net.Conn, err
 				return nil, errors.Join(err, c.Close())
 			}
 		}
-		w.conns[way] = append(w.conns[way], c)
-		if gate := w.gates[way]; gate != nil {
+		w.conns[direction] = append(w.conns[direction], c)
+		if gate := w.gates[direction]; gate != nil {
 			return &gatedConn{Conn: c, gate: gate}, nil
 		}
 		return c, nil
@@ -62,17 +62,18 @@ func (w *Wires) Dialer(from string) func(context.Context, string) (net.Conn, err
 func (w *Wires) Set(from, to string, cut bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	way := [2]string{from, to}
-	w.cut[way] = cut
+	direction := [2]string{from, to}
+	w.cut[direction] = cut
 	if cut {
-		for _, c := range w.conns[way] {
+		for _, c := range w.conns[direction] {
 			_ = c.Close()
 		}
-		delete(w.conns, way)
+		delete(w.conns, direction)
 	}
 }
 
-// AddGate leads the connections of one direction through a gate. It closes those that exist.
+// AddGate routes the connections of one direction through a gate. It closes that direction's
+// existing connections.
 func (w *Wires) AddGate(from, to string, g *Gate) {
 	w.mu.Lock()
 	w.gates[[2]string{from, to}] = g

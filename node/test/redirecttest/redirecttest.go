@@ -1,4 +1,5 @@
-// Package redirecttest checks that a client takes no credential to another server.
+// Package redirecttest checks that a client does not follow a redirect to another server, which
+// would leak its credentials.
 package redirecttest
 
 import (

@@ -52,8 +52,8 @@ func File(t testing.TB, content string) string {
 
 // Broken puts these recognizable secrets into its files, and Leaks searches for them.
 const (
-	marked       = "Zq7xKw9vJm3pRt5yHn8bLc2d"
-	markedNumber = "9182736455463728190918273645"
+	markerSecret = "Zq7xKw9vJm3pRt5yHn8bLc2d"
+	markerNumber = "9182736455463728190918273645"
 )
 
 // Broken returns invalid files of all formats, by name. Each file contains a recognizable secret at
@@ -93,8 +93,8 @@ func Broken() map[string]string {
 		"server URL":    cluster + "{server: 'https://u:SECRET@127.0.0.1:x'}",
 		"proxy URL":     cluster + "{server: 'https://127.0.0.1:1', proxy-url: 'x://u:SECRET@127.0.0.1:1'}",
 	}
-	fill := strings.NewReplacer("SECRET", marked, "NUMBER", markedNumber,
-		"BASE64", base64.StdEncoding.EncodeToString([]byte(marked)))
+	fill := strings.NewReplacer("SECRET", markerSecret, "NUMBER", markerNumber,
+		"BASE64", base64.StdEncoding.EncodeToString([]byte(markerSecret)))
 	for name, text := range files {
 		files[name] = fill.Replace(text)
 	}
@@ -105,9 +105,9 @@ func Broken() map[string]string {
 // base64 or decimal bytes. It also looks for the secret's first character in the form in which
 // package json quotes it.
 func Leaks(output string) bool {
-	start := []byte(marked[:6])
+	start := []byte(markerSecret[:6])
 	for _, trace := range []string{
-		string(start), strings.ToLower(string(start)), markedNumber[:12], fmt.Sprintf("%q", start[0]),
+		string(start), strings.ToLower(string(start)), markerNumber[:12], fmt.Sprintf("%q", start[0]),
 		hex.EncodeToString(start), base64.StdEncoding.EncodeToString(start),
 		strings.Trim(fmt.Sprintf("%d", start), "[]"),
 	} {

@@ -11,8 +11,9 @@ import (
 )
 
 // RequireDecisions fails for each field of a spec, at any depth, that is neither in
-// syntax.UnsafeIfEmpty nor in others. That maps the name of an enclosing field to those of its
-// fields that may be empty, or that a later check refuses, separated by spaces.
+// syntax.UnsafeIfEmpty nor in others. The map others is keyed by the name of an enclosing field.
+// Each value lists, separated by spaces, the fields that may be empty, or whose empty value a later
+// check refuses.
 func RequireDecisions[Spec any](t *testing.T, syntax document.Syntax, others map[string]string) {
 	t.Helper()
 	visitFields("spec", reflect.TypeFor[Spec](), func(parent, name string) {

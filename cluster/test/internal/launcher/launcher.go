@@ -35,7 +35,8 @@ type Config struct {
 	Flags []string
 	// Output receives standard output and standard error until Stop returns.
 	Output io.Writer
-	// OwnProcessGroup keeps Ctrl-C from the cluster, for a caller that handles it and calls Stop.
+	// OwnProcessGroup prevents Ctrl-C from reaching the cluster. It is for a caller that handles
+	// the signal and calls Stop.
 	OwnProcessGroup bool
 }
 
@@ -136,7 +137,7 @@ func (c *Cluster) Stop() {
 	<-c.exited
 }
 
-// RestartStopped asks keysteward-local to start the nodes again whose end it has noticed. It does
+// RestartStopped asks keysteward-local to restart every node that it has seen exit. It does
 // not wait for them.
 func (c *Cluster) RestartStopped() error {
 	if err := c.cmd.Process.Signal(syscall.SIGHUP); err != nil {
