@@ -30,8 +30,11 @@ func (l *AuditLog) Add(n int) {
 	for range n {
 		seq := l.Head().Seq + 1
 		r := audit.Record{
-			//nolint:gosec // small
-			Seq: seq, Index: 10 + seq, Term: 2, Version: audit.Version, WallMs: 1_893_553_445_000 + int64(seq)*1000,
+			Seq:     seq,
+			Index:   10 + seq,
+			Term:    2,
+			Version: audit.Version,
+			WallMs:  1_893_553_445_000 + int64(seq)*1000, //nolint:gosec // small
 			Caller: map[string]string{
 				audit.CallerName:   "ops",
 				audit.CallerRole:   "admin",

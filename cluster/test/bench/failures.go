@@ -44,9 +44,11 @@ func measureStalls(ctx context.Context, b *bench) error {
 	return b.withLinked(ctx, func(c *linkedCluster) ([]figure, error) {
 		return c.measure(ctx, b.failovers,
 			failure{"stall of the leader", func(leader int) faults.Fault { return c.stall(leader) }, leaderStallLoad},
-			failure{"stall of a follower", func(leader int) faults.Fault {
-				return c.stall(followerOf(leader))
-			}, stallLoad},
+			failure{
+				"stall of a follower",
+				func(leader int) faults.Fault { return c.stall(followerOf(leader)) },
+				stallLoad,
+			},
 			failure{"stall of all nodes", func(int) faults.Fault { return c.stall(0, 1, 2) }, stallLoad},
 		)
 	})

@@ -54,9 +54,11 @@ func (b *cloudBench) kubernetesRate(ctx context.Context, n int) (figure, error) 
 	if err := g.Wait(); err != nil {
 		return figure{}, err
 	}
-	return rate(fmt.Sprintf("the same %d by a bare program, %d at a time under one watch: what Kubernetes can do here",
-		n, rateConcurrency),
-		unitCertificates, signed, time.Since(begin)), nil
+	return rate(
+		fmt.Sprintf("the same %d by a bare program, %d at a time under one watch: what Kubernetes can do here",
+			n, rateConcurrency),
+		unitCertificates, signed, time.Since(begin),
+	), nil
 }
 
 // awaitSigned returns the time from begin to each of n certificates.

@@ -43,10 +43,16 @@ var sections = []section{
 	{"million", func(o options) string {
 		return fmt.Sprintf("%d keys: memory, snapshot under load, restart", o.keys)
 	}, measureLargeState},
-	{"many-keys", fixedText(
-		"every command that takes many keys, with 10,000 and 100,000, while pods wait"), measureManyKeys},
-	{"restarts", fixedText(
-		"restarts with 10,000 and 100,000 keys: after their import, and just before a snapshot"), measureRestarts},
+	{
+		"many-keys",
+		fixedText("every command that takes many keys, with 10,000 and 100,000, while pods wait"),
+		measureManyKeys,
+	},
+	{
+		"restarts",
+		fixedText("restarts with 10,000 and 100,000 keys: after their import, and just before a snapshot"),
+		measureRestarts,
+	},
 	{"snapshots", fixedText("blocks while the nodes take snapshots"), measureBlocksDuringSnapshots},
 	{"signing", func(o options) string {
 		return fmt.Sprintf("the remote signer with %d keys, beside one that uses PostgreSQL", o.signingKeys)
@@ -67,8 +73,11 @@ var sections = []section{
 	{"deposits", func(o options) string {
 		return fmt.Sprintf("depositing %d keys, with and without a cluster", o.poolKeys)
 	}, measureDeposits},
-	{"keystores", fixedText(
-		"keysteward allocate of 64 and 1,000 keys, beside a key derivation for each keystore"), measureKeystores},
+	{
+		"keystores",
+		fixedText("keysteward allocate of 64 and 1,000 keys, beside a key derivation for each keystore"),
+		measureKeystores,
+	},
 	{"loading", func(o options) string {
 		return fmt.Sprintf("from the request until Lodestar has loaded %d keystores, with and without --kdf fast",
 			o.loadedKeys)
@@ -98,8 +107,11 @@ var sections = []section{
 	}},
 	{"hanging-disk", fixedText("the leader's disk hangs"), measureHangingDisk},
 	{"lost-machine", fixedText("the leader's machine is lost"), measureLostNode},
-	{"stalls", fixedText(fmt.Sprintf("stalls of %s of the leader, a follower and all nodes",
-		stallTime)), measureStalls},
+	{
+		"stalls",
+		fixedText(fmt.Sprintf("stalls of %s of the leader, a follower and all nodes", stallTime)),
+		measureStalls,
+	},
 }
 
 func logProgress(text string) { fmt.Fprintln(os.Stderr, "bench:", text) }

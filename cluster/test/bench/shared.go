@@ -66,8 +66,10 @@ func (b *bench) withSharedPool(
 	// soon after the import.
 	nextEpoch := time.Now().Add(time.Duration(b.sharedKeys)*importTimePerKey + (watermarkSlots+1)*mainnetSlot)
 	genesis := nextEpoch.Add(-10 * slotsPerEpoch * mainnetSlot).Unix()
-	c, err := startClusterWith(ctx, b.bin, filepath.Join(b.dir, folder), true, fmt.Sprint("--genesis-time=", genesis),
-		fmt.Sprint("--seconds-per-slot=", mainnetSlot.Seconds()), fmt.Sprint("--slots-per-epoch=", slotsPerEpoch),
+	c, err := startClusterWith(ctx, b.bin, filepath.Join(b.dir, folder), true,
+		fmt.Sprint("--genesis-time=", genesis),
+		fmt.Sprint("--seconds-per-slot=", mainnetSlot.Seconds()),
+		fmt.Sprint("--slots-per-epoch=", slotsPerEpoch),
 		fmt.Sprint("--heartbeat-timeout=", b.heartbeat))
 	if err != nil {
 		return err

@@ -73,8 +73,9 @@ func (p *postgresSigner) start(ctx context.Context, postgresBin, signerProgram s
 			return fmt.Errorf("folder of PostgreSQL: %w", err)
 		}
 	}
-	if out, err := server("initdb", "--pgdata", data,
-		"--username", "bench", "--auth", "trust", "--encoding", "UTF8", "--no-locale").CombinedOutput(); err != nil {
+	if out, err := server(
+		"initdb", "--pgdata", data, "--username", "bench", "--auth", "trust", "--encoding", "UTF8", "--no-locale",
+	).CombinedOutput(); err != nil {
 		return fmt.Errorf("initdb: %w: %s", err, out)
 	}
 	if err := p.run(server("postgres", "-D", data, "-k", p.dir, "-h", "")); err != nil {

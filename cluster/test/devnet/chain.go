@@ -69,9 +69,8 @@ func (d *Devnet) startChain(ctx context.Context, geth string) error {
 	id := strconv.Itoa(chainID)
 	return errors.Join(
 		d.Launch(ctx, "geth", geth, "--config", d.Path("geth.toml"), "--datadir", d.Path("geth"), "--networkid", id,
-			"--nodiscover", "--maxpeers", "0", "--nat", "none", "--bootnodes", "",
-			"--discovery.dns", "", "--ipcdisable",
-			"--syncmode", "full", "--history.transactions", "0", "--cache", "128",
+			"--nodiscover", "--maxpeers", "0", "--nat", "none", "--bootnodes", "", "--discovery.dns", "",
+			"--ipcdisable", "--syncmode", "full", "--history.transactions", "0", "--cache", "128",
 			"--http", "--http.addr", loopback, "--http.port", execution,
 			"--authrpc.addr", loopback, "--authrpc.port", engine, "--authrpc.jwtsecret", d.Path("jwt")),
 		d.Launch(ctx, "beacon", d.Prysm[beaconChain], append(d.prysmFlags(), "--datadir", d.Path("beacon"),

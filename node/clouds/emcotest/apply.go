@@ -113,8 +113,7 @@ func (j job) apply(o *unstructured.Unstructured) (*unstructured.Unstructured, er
 		return nil, err
 	}
 	last := []byte(live.GetAnnotations()[core.LastAppliedConfigAnnotation])
-	patch, err := jsonmergepatch.CreateThreeWayJSONMergePatch(
-		last, encode(o.Object), encode(live.Object))
+	patch, err := jsonmergepatch.CreateThreeWayJSONMergePatch(last, encode(o.Object), encode(live.Object))
 	if err == nil {
 		patched, err := resourceOf(j.kube, o).Patch(j.ctx, o.GetName(), types.MergePatchType, patch,
 			metav1.PatchOptions{FieldManager: fieldManager})

@@ -113,9 +113,9 @@ func (b Block) encode(payloadField, payload string) string {
 		return fmt.Sprintf(`{"attestation_1":{"attesting_indices":%s},"attestation_2":{"attesting_indices":%s}}`,
 			jsonNumbers(pair[0]), jsonNumbers(pair[1]))
 	})
-	return fmt.Sprintf(`{"message":{"slot":"%d",`+
-		`"proposer_index":"%d","parent_root":"%#x","body":{"proposer_slashings":%s,`+
-		`"attester_slashings":%s,"attestations":%s,"sync_aggregate":{"sync_committee_bits":"0x%02x"},%q:%s}}}`,
+	return fmt.Sprintf(`{"message":{"slot":"%d","proposer_index":"%d","parent_root":"%#x",`+
+		`"body":{"proposer_slashings":%s,"attester_slashings":%s,"attestations":%s,`+
+		`"sync_aggregate":{"sync_committee_bits":"0x%02x"},%q:%s}}}`,
 		b.Slot, b.Proposer, b.Parent, proposers, attesters,
 		listOf(b.Attestations, Attestation.encode), b.SyncBits, payloadField, payload)
 }
@@ -135,8 +135,7 @@ func (b *Bid) encode(p Payload) string {
 	if b.Builder == SelfBuilt {
 		p.FeeRecipient = [20]byte{} // Lighthouse writes no address into its own bid.
 	}
-	return fmt.Sprintf(`{"message":{"parent_block_hash":"%#x",`+
-		`"block_hash":"%#x","fee_recipient":"%#x","builder_index":"%d",`+
-		`"value":"%d","execution_payment":"%d"}}`,
+	return fmt.Sprintf(`{"message":{"parent_block_hash":"%#x","block_hash":"%#x","fee_recipient":"%#x",`+
+		`"builder_index":"%d","value":"%d","execution_payment":"%d"}}`,
 		b.ParentHash, p.Hash, p.FeeRecipient, b.Builder, b.Gwei, b.PromisedGwei)
 }

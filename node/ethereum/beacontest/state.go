@@ -90,11 +90,9 @@ func (v *Validator) encode(key validator.PublicKey, status string) string {
 		exit = 90
 		withdrawable = 95
 	}
-	return fmt.Sprintf(`{"index":"%d","balance":"32000000001",`+
-		`"status":%q,"validator":{"pubkey":"%s","withdrawal_credentials":"%s",`+
-		`"effective_balance":"%d",`+
-		`"slashed":%t,"activation_eligibility_epoch":"1","activation_epoch":"2","exit_epoch":"%d",`+
-		`"withdrawable_epoch":"%d"}}`,
+	return fmt.Sprintf(`{"index":"%d","balance":"32000000001","status":%q,`+
+		`"validator":{"pubkey":"%s","withdrawal_credentials":"%s","effective_balance":"%d","slashed":%t,`+
+		`"activation_eligibility_epoch":"1","activation_epoch":"2","exit_epoch":"%d","withdrawable_epoch":"%d"}}`,
 		v.Index, status, key, v.Credentials, v.EffectiveGwei,
 		v.Slashed && status != "active_ongoing", exit, withdrawable)
 }

@@ -42,8 +42,8 @@ func (p product) build(root string) (string, error) {
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return "", fmt.Errorf("lock %s: %w", lock.Name(), err)
 	}
-	_, err = run(root, "go", "build", "-buildvcs=false", "-tags", p.tags, "-ldflags",
-		"-s -w -X main.version=test", "-o", path, p.source)
+	_, err = run(root, "go", "build", "-buildvcs=false", "-tags", p.tags,
+		"-ldflags", "-s -w -X main.version=test", "-o", path, p.source)
 	return path, err
 }
 
