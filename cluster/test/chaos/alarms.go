@@ -11,12 +11,15 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
+// This file checks for false alarms: attention items (the alerts of /v1/overview) that blame a
+// member for a problem that it does not have.
+
 // alarmEcho is how long an attention item may outlast its cause.
 const alarmEcho = 30 * time.Second
 
-// alarmCauses has the attention items that name a cause, and for each the faults that make it true.
-// A node that is only stopped or restarted must raise none of them. A starved node cannot be
-// distinguished from one with slow links and a slow disk.
+// alarmCauses maps each attention item that names a cause to the faults that justify the item. A
+// node that is only stopped or restarted must raise none of these items. A node that is starved of
+// processor time cannot be distinguished from a node with slow links and a slow disk.
 var alarmCauses = map[string]func(faultKind) bool{
 	attention.MemberUndialable.Code(): func(k faultKind) bool {
 		return k.scope == links || slices.Contains([]string{"expired-certificate", "starve", "starve-all"}, k.name)
@@ -56,7 +59,7 @@ func (r *dutyRecord) addAlarms(list wire.Attention, at time.Time) {
 	}
 }
 
-// falseAlarms returns those that neither a fault nor a busy machine explains.
+// falseAlarms returns the alarms that neither a fault nor a busy machine explains.
 func (r *dutyRecord) falseAlarms() (found []string) {
 	for _, a := range r.alarms {
 		before := span{a.at.Add(-alarmEcho), a.at}

@@ -19,19 +19,19 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// nodeState is a node's own state (stale reads).
+// nodeState is one node's local state, as stale reads return it.
 type nodeState struct {
 	Keys        []wire.Key
 	Deposits    []wire.Deposit
 	Accounts    []wire.FundingAccount
 	Allocations []wire.Allocation
-	Shares      []wire.Allocation // of the pods of shared pools
+	Shares      []wire.Allocation // the keys of each pod in a shared pool
 	Changes     []wire.StakeChange
 }
 
 var errStatus = errors.New("unexpected status")
 
-// newHTTPClient follows no redirects, so that each node answers itself.
+// newHTTPClient returns a client that follows no redirects, so that each node answers itself.
 func newHTTPClient(authorities *x509.CertPool) *http.Client {
 	return &http.Client{
 		Timeout: 5 * time.Second,
@@ -159,7 +159,8 @@ func (a apiClient) applied(ctx context.Context, api string) (uint64, error) {
 	return uint64(assignments.AppliedIndex), nil //nolint:gosec // never negative
 }
 
-// compared reads the index of the last mark that a node confirmed as leader.
+// compared reads the last log index at which a node, as leader, confirmed that the members have the
+// same running hash.
 func (a apiClient) compared(ctx context.Context, api string) (uint64, error) {
 	metrics, err := a.exchange(ctx, http.MethodGet, api+"/metrics", nil)
 	if err != nil {

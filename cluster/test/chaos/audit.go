@@ -32,9 +32,10 @@ import (
 // [referee] notes a doubt, and the run does not pass either.
 
 const (
-	// settleTime is the limit until nothing is pending.
+	// settleTime limits the wait until nothing is pending.
 	settleTime = 90 * time.Second
-	// compareTime is the limit until the members have compared their running hashes.
+	// compareTime limits the wait until the members have compared their running hashes, which cover
+	// all entries that they have applied.
 	compareTime = time.Minute
 	// linearizabilityTime limits the check for linearizability.
 	linearizabilityTime = 2 * time.Minute
@@ -42,8 +43,8 @@ const (
 
 var errUnsettled = overdueError("nodes and chain do not become consistent")
 
-// audit returns all violations after the clients have stopped. Patience limits the wait for pending
-// deposits.
+// audit returns all violations after the clients have stopped. The parameter patience limits the
+// wait for pending deposits.
 func (p program) audit(
 	ctx context.Context,
 	out io.Writer,
@@ -97,7 +98,7 @@ func (s *testCluster) auditNodes(
 		return append(w.poolViolations(ctx), s.referee.blame(err)...), nil
 	}
 	unsettled, state := s.awaitConsistent(ctx, patience, w.owners.mismatches)
-	// A state that still changes proves nothing by differing from what is read later.
+	// If the state is still changing, a difference from a later read proves nothing.
 	settled := len(unsettled) == 0
 	found := s.referee.blameDelay(unsettled...)
 	found = append(w.poolViolations(ctx), found...)
@@ -114,7 +115,7 @@ func (s *testCluster) auditNodes(
 		found = append(found, w.clouds.violations(ctx, &s.referee)...)
 		w.clouds.close()
 	}
-	worked-- // the last entry can be a checkpoint, which only confirms those before it
+	worked-- // the last entry can be a checkpoint, which confirms only earlier entries
 	s.awaitComparison(ctx, worked, min(patience, compareTime))
 	applied, err := s.appliedByAll(ctx)
 	if err != nil {
@@ -142,8 +143,9 @@ func (s *testCluster) auditNodes(
 	return found, nil
 }
 
-// awaitComparison waits until a leader has confirmed a mark at the index or later, and all nodes
-// have applied that. If this takes too long, the audit of the logs reports it.
+// awaitComparison waits until a leader has confirmed the members' running hashes at the index or
+// later, and all nodes have applied the confirmation. If this takes too long, the audit of the logs
+// reports it.
 func (s *testCluster) awaitComparison(ctx context.Context, index uint64, limit time.Duration) {
 	var confirmedBy uint64
 	_ = await.For(ctx, limit, errUnsettled, func() bool {
@@ -221,7 +223,7 @@ func (s *testCluster) compareNodes(
 	return append(found, violations...), first
 }
 
-// difference returns the first difference.
+// difference describes the first difference between two states, or returns "" if there is none.
 func difference(a, b nodeState) string {
 	return cmp.Or(
 		differs("keys", a.Keys, b.Keys),

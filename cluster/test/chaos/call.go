@@ -17,21 +17,22 @@ import (
 	"github.com/keysteward/keysteward/cluster/test/chaos/history"
 )
 
-// callTime limits a request, because a paused node does not answer. Most requests have a shorter
-// limit, so that not all clients wait for it.
+// callTime limits a request, because a paused node does not answer. Most requests have the limit
+// shortTime instead, so that not all clients wait for a paused node.
 const (
 	callTime  = 3 * time.Second
 	shortTime = 700 * time.Millisecond
-	longEach  = 4 // one in four waits for callTime
+	longEach  = 4 // one request in four has the limit callTime
 )
 
-// caller does not retry, unlike package client, so that each request is a separate operation in the
-// history. It is for one goroutine.
+// caller sends requests and records them in the history. Unlike package client, it does not retry,
+// so that each request is a separate operation. It is not safe for concurrent use.
 type caller struct {
 	apiClient
 
 	id int
-	// remote keys stay in the cluster, so their release needs no confirmation.
+	// remote requests keys for the remote signer. Such keys stay in the cluster, so their release
+	// needs no confirmation.
 	remote bool
 	apis   []string
 	pids   func(i int) int
@@ -44,7 +45,7 @@ type caller struct {
 type observations struct {
 	leader   atomic.Int32 // node that answered the last change, from 0
 	internal atomic.Int64 // responses with status 500
-	changes  atomic.Int64 // successful ones
+	changes  atomic.Int64 // changes that succeeded
 }
 
 // reply is the result of a request.
@@ -54,8 +55,8 @@ type reply struct {
 	status  int
 	header  http.Header
 	body    []byte
-	node    int // that responded
-	pid     int // of its process; 0 if it ended meanwhile
+	node    int // the node that responded
+	pid     int // the node's process; 0 if the process ended during the request
 }
 
 // send sends a request to a node and follows one redirect.
@@ -88,7 +89,7 @@ func (c *caller) send(ctx context.Context, node int, method, path string, query 
 	return r
 }
 
-// nodeAt returns the node with this URL, or -1.
+// nodeAt returns the node that a URL points to, or -1.
 func (c *caller) nodeAt(to string) int {
 	for i, api := range c.apis {
 		if strings.HasPrefix(to, api+"/") {
@@ -129,7 +130,7 @@ func (c *caller) try(ctx context.Context, node int, method, target string, body 
 	return r
 }
 
-// classify classifies a response.
+// classify returns the outcome of a response and, unless it is a success, the reason.
 func (c *caller) classify(r reply) (history.Outcome, string) {
 	if r.status >= http.StatusOK && r.status < http.StatusMultipleChoices {
 		return history.Done, ""
@@ -156,7 +157,7 @@ func (c *caller) record(o history.Op, r reply) history.Op {
 	o.Why = r.reason
 	o.Node = r.node
 	o.PID = r.pid
-	// 0 for a change
+	// The index is 0 for a change.
 	o.Index, _ = strconv.ParseUint(r.header.Get("X-Keysteward-Applied-Index"), 10, 64)
 	c.rec.Note(o)
 	return o

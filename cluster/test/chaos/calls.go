@@ -73,7 +73,7 @@ func (c *caller) read(ctx context.Context, node int, pod string, kind history.Ki
 	return c.record(o, r)
 }
 
-// holding returns nil without an allocation.
+// holding converts an allocation for the history. It returns nil if the allocation is empty.
 func holding(a wire.Allocation) *history.Holding {
 	if a.ClusterID == "" {
 		return nil

@@ -25,14 +25,14 @@ const (
 	provider  = "acme"
 	home      = "here"
 	cloudUser = "dev"
-	// cloudTime limits one step of a cloud during faults.
+	// cloudTime limits one operation on a logical cloud during faults.
 	cloudTime = 40 * time.Second
 	builders  = 2
 )
 
 // clouds are clients that create, use and terminate logical clouds.
 type clouds struct {
-	kubeconfig []byte // of an admin of Kubernetes
+	kubeconfig []byte // of a Kubernetes admin
 	client     *client.Client
 
 	mu         sync.Mutex
@@ -41,7 +41,8 @@ type clouds struct {
 	found      []string
 }
 
-// identity of a cloud's generation never changes.
+// identity is the user that a kubeconfig logs in as. It must not change within one generation of a
+// cloud.
 type identity struct{ cloud, commonName, key string }
 
 // newClouds registers the Kubernetes cluster and creates a project before the first fault.
@@ -67,8 +68,8 @@ func newClouds(ctx context.Context, s *testCluster) (*clouds, error) {
 
 func named(name string) wire.ObjectMetadata { return wire.ObjectMetadata{Name: name} }
 
-// build repeatedly creates a cloud with the same name until the context ends. The next round
-// continues after a failure.
+// build repeatedly creates a cloud with the same name until the context ends. After a failure, the
+// next round continues where this one stopped.
 func (c *clouds) build(ctx context.Context, i int, r *rand.Rand) {
 	name := fmt.Sprintf("cloud-%d", i)
 	for ctx.Err() == nil {
@@ -80,13 +81,13 @@ func (c *clouds) build(ctx context.Context, i int, r *rand.Rand) {
 			}
 		}
 		if c.act(ctx, name, client.Terminate) && r.IntN(2) == 0 {
-			_ = c.client.LogicalClouds(project).Delete(ctx, name) // its description may stay
+			_ = c.client.LogicalClouds(project).Delete(ctx, name) // a failure does no harm
 		}
 		_ = sleep.For(ctx, time.Duration(r.IntN(1000))*time.Millisecond)
 	}
 }
 
-// createResources creates missing resources.
+// createResources creates a cloud, its cluster reference and its permission, if they are missing.
 func (c *clouds) createResources(ctx context.Context, name string) {
 	_, _ = c.client.LogicalClouds(project).Create(ctx, wire.LogicalCloud{
 		Metadata: named(name), Spec: wire.LogicalCloudSpec{Namespace: name, User: wire.CloudUser{UserName: cloudUser}},
@@ -101,7 +102,8 @@ func (c *clouds) createResources(ctx context.Context, name string) {
 	})
 }
 
-// act performs an action and waits for its end in all clusters.
+// act performs an action and waits until it has completed in all clusters. It reports whether the
+// action succeeded.
 func (c *clouds) act(ctx context.Context, name string, action client.CloudAction) bool {
 	ctx, cancel := context.WithTimeout(ctx, cloudTime)
 	defer cancel()
@@ -117,7 +119,8 @@ func (c *clouds) act(ctx context.Context, name string, action client.CloudAction
 	return err == nil
 }
 
-// use logs in with the kubeconfig. It ignores the result if the generation changed meanwhile.
+// use fetches a cloud's kubeconfig, logs in with it, and checks the result. It ignores the result
+// if the generation changed meanwhile.
 func (c *clouds) use(ctx context.Context, name string) {
 	ctx, cancel := context.WithTimeout(ctx, cloudTime)
 	defer cancel()
@@ -141,7 +144,7 @@ func (c *clouds) use(ctx context.Context, name string) {
 
 var errAnonymous = errors.New("authentication failed")
 
-// whoami returns the user name of a kubeconfig, empty if Kubernetes is unreachable.
+// whoami returns the user that a kubeconfig logs in as, or "" if Kubernetes is unreachable.
 func whoami(ctx context.Context, kubeconfig []byte) (string, error) {
 	config, err := configOf(kubeconfig)
 	if err != nil {
@@ -156,7 +159,7 @@ func whoami(ctx context.Context, kubeconfig []byte) (string, error) {
 	case apierrors.IsUnauthorized(err):
 		return "", errAnonymous
 	case err != nil: // unreachable
-		return "", nil //nolint:nilerr // does not concern the kubeconfig
+		return "", nil //nolint:nilerr // not the kubeconfig's fault
 	}
 	return user.Username, nil
 }

@@ -17,8 +17,11 @@ import (
 	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
 )
 
+// This file runs `make crash`. Each case holds the leader at a point, which is a failpoint between
+// two steps of a deposit, and injects a fault there.
+
 const (
-	// answerTime limits the wait of a pod for its keys, including the fault.
+	// answerTime limits how long a pod waits for its keys, including the duration of the fault.
 	answerTime = 120 * time.Second
 	// hitTime limits the wait until a deposit reaches a point: a few blocks.
 	hitTime = 60 * time.Second
@@ -29,8 +32,8 @@ const (
 	restoreTime = 30 * time.Second
 )
 
-// Minimum tip that geth accepts, in wei per gas. A deposit first offers a gwei, and an eighth more
-// in its replacement.
+// These are values for the minimum tip that geth accepts, in wei per gas. A deposit first offers
+// one gwei, and its replacement offers an eighth more, so only the replacement reaches highFee.
 const (
 	usualFee = 1
 	highFee  = 1_100_000_000
@@ -87,7 +90,7 @@ func (s *testCluster) crash(ctx context.Context, c crash, d *depositors) (found 
 }
 
 // interruptDeposit holds the leader between two steps of a deposit, injects the fault, and heals
-// it. It always releases the leader. Pods request keys until the context limited ends.
+// it. It always releases the leader. Pods request keys until the second context, limited, ends.
 func (s *testCluster) interruptDeposit(ctx, limited context.Context, c crash, d *depositors) (err error) {
 	release := func() error { return errors.Join(s.Points.Release(c.point), s.setLeastFee(ctx, usualFee)) }
 	defer func() { err = errors.Join(err, release()) }()
@@ -152,8 +155,8 @@ func (s *testCluster) setLeastFee(ctx context.Context, wei int64) error {
 	return nil
 }
 
-// auditAll checks that each pod has the keys that it requested, and that there are no others. No
-// pod may have released its keys.
+// auditAll checks that each pod has the keys that it requested, and that there are no other keys.
+// No pod may have released its keys.
 func (d *depositors) auditAll(state nodeState) (found []string) {
 	found = append(d.signing.Found(), d.violations(state)...)
 	asked := 0

@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// Faults of a leader between two steps of a deposit.
+// These faults hit a leader between two steps of a deposit.
 const (
 	crashKill    = "kill"
 	crashPause   = "pause"
@@ -29,10 +29,10 @@ type crash struct {
 	// keysBefore and keysDuring are the numbers of keys that pods request before and during the
 	// fault.
 	keysBefore, keysDuring []int64
-	// replaced lets geth reject deposits until they are replaced with higher fees.
+	// replaced makes geth reject deposits until they are replaced with higher fees.
 	replaced bool
 	// resume is when an isolated leader continues: immediately, while it still considers itself the
-	// leader, or after another one was elected.
+	// leader, or after another leader was elected.
 	resume crashMoment
 	// heal is when the leader is restarted, resumed or connected again.
 	heal crashMoment

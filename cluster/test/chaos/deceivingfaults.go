@@ -13,10 +13,10 @@ import (
 	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
 )
 
-// A member with one of these faults shows every sign of health, and does not work.
+// A member with one of these faults looks healthy, but does not work.
 
-// loseLargePackets also has the member propose a large entry, without which the fault could go
-// unnoticed.
+// loseLargePackets drops a member's large packets. It also makes the member propose a large entry,
+// because the fault could otherwise go unnoticed.
 func (s *testCluster) loseLargePackets(member int, r *rand.Rand) faults.Fault {
 	loss := s.LoseLargePackets(member, r)
 	unknown := wire.TokenExtension{NeverExpires: true}
@@ -31,13 +31,14 @@ func (s *testCluster) loseLargePackets(member int, r *rand.Rand) faults.Fault {
 		heal, err := loss.Inject(ctx)
 		ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
 		defer cancel()
-		// The state machine would refuse the command, and a follower does not take it.
+		// The result does not matter: the state machine would refuse the unknown token IDs, and a
+		// follower does not accept the request.
 		_ = s.send(ctx, http.MethodPost, s.Nodes.APIs()[member]+"/v1/tokens/extend", body, nil)
 		return heal, err
 	})
 }
 
-// wrongAnswer is what something else than a healthy member says at its address.
+// wrongAnswer is the response of another server that listens at the address of a member's signer.
 type wrongAnswer struct {
 	name    string
 	cluster string
@@ -57,8 +58,9 @@ var wrongAnswers = []wrongAnswer{
 	{"a web server", "", http.StatusOK, "<html>It works</html>"},
 }
 
-// answerWrongly deceives only the proxies. The other clients stand for themselves, so they find the
-// signer down.
+// answerWrongly replaces a member's signer with a server that gives a wrong answer to the signer
+// proxies. The other clients have no proxy in front of them, so the server aborts their requests as
+// if the signer were down.
 func (s *testCluster) answerWrongly(member int, r *rand.Rand) faults.Fault {
 	a := wrongAnswers[r.IntN(len(wrongAnswers))]
 	name := fmt.Sprintf("%s answers for the signer of %s", a.name, faults.NodeName(member))

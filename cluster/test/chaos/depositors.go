@@ -37,7 +37,7 @@ type depositor struct {
 	name, uid string
 	keys      int64
 	got       []string // public keys of the received secrets
-	err       error    // if it has none
+	err       error    // why it received no keys
 }
 
 func newDepositors(s *testCluster) *depositors {
@@ -55,7 +55,8 @@ func (d *depositors) run(ctx context.Context) {
 	}
 }
 
-// request creates a pod for each of these numbers of keys. Each starts with another node.
+// request creates a pod for each of these numbers of keys. Each pod sends its first request to a
+// different node.
 func (d *depositors) request(ctx context.Context, keys ...int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -13,24 +13,28 @@ import (
 	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
 )
 
+// This file judges the phase "duties": were all duties signed in time while a majority of the nodes
+// was healthy? "The machine" is the computer that runs the test; its stalls can excuse a miss.
+
 const (
-	// dutyWindow is the time for which the signer proxy waits.
+	// dutyWindow is how long the signer proxy waits for a signature.
 	dutyWindow = 2500 * time.Millisecond
-	// stallLimit is the sum of delays from which the machine counts as stalled. Delays within
-	// stallEcho before a duty count too, because they can have begun an election, and because a
-	// node that has stalled lengthens its timeouts for that time.
+	// The machine counts as stalled if its delays add up to stallLimit. Delays within stallEcho
+	// before a duty count too, because they may have triggered an election, and because a node that
+	// has stalled lengthens its timeouts for that time.
 	stallLimit = 300 * time.Millisecond
 	stallEcho  = 2 * time.Second
 	// A run must judge at least one in leastJudged of its duties.
 	leastJudged = 4
-	// At most one in mostExcused may be missed while the machine stalls. Otherwise a busy machine
-	// would hide any outage.
+	// At most one duty in mostExcused may be missed while the machine stalls. Otherwise a busy
+	// machine would hide any outage.
 	mostExcused = 10
 	// maxNewLeaders is how often leadership may move while all nodes are slow. A leader cannot know
 	// that the other disks are slow too until they have had something to write, and a node notices
 	// starvation only at its second stall.
 	maxNewLeaders = 2
-	// clockFormat is also that of faults.log. The nodes log the same clock.
+	// clockFormat formats the times in reports and in faults.log. The nodes' logs use the same
+	// clock.
 	clockFormat = "15:04:05.000"
 )
 
@@ -62,7 +66,7 @@ func (d dutyRequest) refused() bool {
 	return is && refusal.Status < http.StatusInternalServerError
 }
 
-// impairment lasts from the beginning of a fault until its members have recovered.
+// impairment is the period from the beginning of a fault until the affected members have recovered.
 type impairment struct {
 	span
 	name    string
@@ -91,7 +95,7 @@ type dutyRecord struct {
 	// tolerable has the times in which a fault of all members is mild enough that they must sign.
 	tolerable      []span
 	alarms         []alarm
-	attentionLists int // that were read
+	attentionLists int // number of lists of attention items that were read
 }
 
 func (r *dutyRecord) add(d dutyRequest) {
@@ -121,18 +125,18 @@ func (r *dutyRecord) addSlowPeriod(s slowPeriod) {
 // dutyVerdict is the result of a run.
 type dutyVerdict struct {
 	asked, judged int
-	duringFaults  int // of the judged duties
+	duringFaults  int // judged duties that overlapped a fault
 	noMajority    int
 	// excused has the duties that were missed while the machine stalled. They are not judged.
 	excused     []string
-	slowest     dutyRequest // of the judged duties that were signed
-	slowPeriods int         // that were judged
+	slowest     dutyRequest // among the judged duties that were signed
+	slowPeriods int         // number of judged periods
 	violations  []string
 	// doubts say why the run proves too little.
 	doubts []string
 }
 
-// judge returns a verdict that is certain only after all clients and faults have ended.
+// judge returns the verdict so far. It is certain only after all clients and faults have ended.
 func (r *dutyRecord) judge() dutyVerdict {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -152,7 +156,7 @@ func (r *dutyRecord) judge() dutyVerdict {
 				len(v.excused), v.asked))
 	}
 	for _, s := range r.slowPeriods {
-		// The spell itself is one of the active faults.
+		// The fault that slowed all nodes is itself one of the active faults.
 		if active, _ := r.activeIn(s.span); len(active) > 1 || r.stalls.stalledIn(s.span) >= stallLimit {
 			continue
 		}

@@ -13,12 +13,13 @@ import (
 var earlyElection = regexp.MustCompile(
 	`time=(\S+) .*"leader refuses connections: starting an election".* leader=n(\d+)-`)
 
-// refusalAge is how long before an election its refusals may lie: a process can be paused in
-// between.
+// refusalAge is how long before an election the leader may have refused the connections that
+// triggered it. It is long because a process can be paused in between.
 const refusalAge = 7 * time.Second
 
-// earlyElections counts the elections that began before a timeout. Those are needless for which the
-// links did not see the leader refuse a majority.
+// earlyElections counts the elections that began without a timeout, because the leader refused
+// connections. Such an election is needless unless the test's links saw the leader refuse a
+// majority of the members.
 func (s *testCluster) earlyElections() (count int, needless []string) {
 	for i := range s.count {
 		log, err := os.ReadFile(s.Nodes.LogFile(i))

@@ -24,8 +24,8 @@ func (s *testCluster) slowDisk(member int, r *rand.Rand) faults.Fault {
 	return s.loopDisks[member].Slow(milliseconds(r, 50, 1000))
 }
 
-// hangLog lets writes to the log wait until the fault is healed. Unlike a frozen disk, it needs no
-// root.
+// hangLog blocks writes to the Raft log until the fault is healed. Unlike a frozen disk, it needs
+// no root.
 func (s *testCluster) hangLog(member int, _ *rand.Rand) faults.Fault {
 	return s.LogStalls(member, time.Hour)
 }
@@ -44,7 +44,8 @@ func (s *testCluster) slowAllDisks(_ int, r *rand.Rand) faults.Fault {
 	by := milliseconds(r, 600, 1200)
 	each := make([]faults.Fault, s.count)
 	for i := range each {
-		// Unlike LogStalls, this restarts no node, so the supervisor reports one that has stopped.
+		// Unlike LogStalls, this restarts no node, so the supervisor reports any node that has
+		// stopped.
 		node := faults.NodeName(i)
 		each[i] = faults.New(node, func(context.Context) (func(context.Context) error, error) {
 			return func(context.Context) error { return s.Points.HealLog(node) }, s.Points.StallLog(node, by)
@@ -53,7 +54,7 @@ func (s *testCluster) slowAllDisks(_ int, r *rand.Rand) faults.Fault {
 	return s.slowAll("logs of all nodes stall by "+by.String(), each)
 }
 
-// slowElectionTime is the limit until nodes whose syncs take 100 ms sign again after they have lost
+// slowElectionTime is how soon nodes whose disk syncs take 100 ms must sign again after losing
 // their leader.
 const slowElectionTime = 5 * time.Second
 

@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/cluster/await"
 )
 
-// healthTime is the limit after the last fault was healed.
+// healthTime limits the wait for a healthy cluster after the last fault was healed.
 const healthTime = 90 * time.Second
 
 var errUnhealthy = overdueError("the cluster does not recover")
@@ -31,7 +31,7 @@ func (s *testCluster) node(ctx context.Context, member int) *wire.Node {
 	return nil
 }
 
-// idOf returns the ID of a member, or an empty text.
+// idOf returns the ID of a member, or "" if no node knows it.
 func (s *testCluster) idOf(ctx context.Context, member int) string {
 	for _, api := range s.Nodes.APIs() {
 		c, _ := s.clusterStatus(ctx, api)

@@ -17,8 +17,8 @@ import (
 const (
 	injectTime = 40 * time.Second
 	healTime   = 60 * time.Second
-	// diskTime limits the time until a member without its disk is a voter again. Other members have
-	// faults meanwhile, but must commit its addition.
+	// diskTime limits the time until a member that lost its disk is a voter again. The other
+	// members must commit its addition while they have faults of their own.
 	diskTime = 4 * time.Minute
 	// drainTime lets delayed messages arrive after a fault was healed.
 	drainTime = 500 * time.Millisecond
@@ -41,7 +41,7 @@ type injector struct {
 	done     []injectedFault
 }
 
-// injectedFault is one that was healed.
+// injectedFault records a fault that has ended.
 type injectedFault struct {
 	leaderKilled bool
 	since, until time.Time
@@ -54,8 +54,8 @@ func newInjector(s *testCluster, seen *observations, out io.Writer) *injector {
 	return t
 }
 
-// reserve reserves a member for a fault that selects it late. It returns false if the member has
-// another fault.
+// reserve reserves a member for a fault that picks its target only while it runs. It returns false
+// if the member has another fault.
 func (t *injector) reserve(member int) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -72,7 +72,7 @@ func (t *injector) unreserve(member int) {
 	delete(t.busy, member)
 }
 
-// execute executes the plan and returns when all faults are healed. The end of the context ends
+// execute executes the plan and returns when all faults are healed. If the context ends, it heals
 // them early.
 func (t *injector) execute(ctx context.Context, plan []plannedFault) {
 	began := time.Now()
@@ -216,8 +216,8 @@ func (t *injector) claim(s plannedFault) (member int, ok bool) {
 	return 0, false
 }
 
-// release releases the members of a fault. If a lost disk could not be healed, no further disk may
-// be lost: the data could lose its majority.
+// release releases the members of a fault. If a member did not recover from a lost disk, no further
+// disk may be lost, because then a majority might no longer have the data.
 func (t *injector) release(s plannedFault, member int, healed bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

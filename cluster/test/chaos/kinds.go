@@ -12,7 +12,8 @@ import (
 	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
 )
 
-// scope is what a fault affects. Faults of the same process never overlap, all others can.
+// scope is what a fault affects. Two faults of the same process never overlap; all other faults
+// can.
 type scope uint8
 
 const (
@@ -29,9 +30,9 @@ type faultKind struct {
 	name   string
 	weight int
 	scope  scope
-	// shortest and longest duration.
+	// shortest and longest bound the fault's duration.
 	shortest, longest time.Duration
-	leaders           int  // tenths that affect the leader
+	leaders           int  // how many in ten of these faults target the leader
 	clouds            bool // needs logical clouds
 	disks             bool // needs disks in memory
 	loops             bool // needs loop devices
@@ -42,22 +43,23 @@ type faultKind struct {
 	make func(s *testCluster, member int, r *rand.Rand) faults.Fault
 }
 
-// fixedFault is for faults without random details.
+// fixedFault adapts a fault without random details to faultKind.make.
 func fixedFault(
 	fault func(s faults.Cluster, member int) faults.Fault,
 ) func(*testCluster, int, *rand.Rand) faults.Fault {
 	return func(s *testCluster, member int, _ *rand.Rand) faults.Fault { return fault(s.Cluster, member) }
 }
 
-// randomFault is for faults with random details.
+// randomFault adapts a fault with random details to faultKind.make.
 func randomFault(
 	fault func(s faults.Cluster, member int, r *rand.Rand) faults.Fault,
 ) func(*testCluster, int, *rand.Rand) faults.Fault {
 	return func(s *testCluster, member int, r *rand.Rand) faults.Fault { return fault(s.Cluster, member, r) }
 }
 
-// kinds returns the faults of the phases faults and restores. The weights let the test detect each
-// of the broken builds soon: most bugs need a leader that was paused.
+// kinds returns the faults of the phases "faults" and "restores". The weights let the test quickly
+// detect each of the deliberately broken builds (see ./broken): most bugs need a leader that was
+// paused.
 func kinds() []faultKind {
 	const (
 		ms  = time.Millisecond
@@ -233,9 +235,9 @@ func kinds() []faultKind {
 	}
 }
 
-// dutyKinds returns the faults of the phase duties. Those that make something hang last longer than
-// a duty may take. Of the other phases' faults it omits those that need the slow clock or another
-// kind of disk, or that select their member themselves.
+// dutyKinds returns the faults of the phase "duties". Faults that make something hang last longer
+// than a duty may take. The list includes the other phases' faults, unless they need the slow clock
+// or another kind of disk, select their member themselves, or affect all members.
 func dutyKinds() []faultKind {
 	const sec = time.Second
 	list := []faultKind{
@@ -318,7 +320,7 @@ func (p program) kinds() []faultKind {
 	})
 }
 
-// missingRequirement returns what is missing for a fault, or an empty text.
+// missingRequirement returns what this run lacks to inject a fault, or "".
 func (p program) missingRequirement(k faultKind) string {
 	switch {
 	case k.clouds && p.kubernetes == "":
@@ -342,7 +344,8 @@ func (p program) describeSkippedFaults() string {
 	return cmp.Or(strings.Join(list, ", "), "none")
 }
 
-// needsNoProcess reports whether the fault needs no exclusive process, or selects it later.
+// needsNoProcess reports whether the fault starts without reserving a member's process, because it
+// needs none or reserves one later.
 func (k faultKind) needsNoProcess() bool {
 	return k.scope == links || k.scope == place || k.scope == outside
 }

@@ -25,7 +25,7 @@ import (
 type diskLog struct {
 	name        string
 	store       *raftlog.Store
-	first, last uint64 // index
+	first, last uint64 // log indexes
 }
 
 func (s *testCluster) openLogs() (logs []*diskLog, err error) {
@@ -54,7 +54,7 @@ func closeLogs(logs []*diskLog) {
 }
 
 // replayLogs compares the applied entries in the logs of all nodes, and applies one log to a new
-// state machine. The replay is nil if that fails.
+// state machine. It returns a nil replay if the log cannot be replayed.
 func (s *testCluster) replayLogs(applied uint64) (r *replay, found []string) {
 	logs, err := s.openLogs()
 	if err != nil {
@@ -96,13 +96,14 @@ func (l *diskLog) firstDifference(other *diskLog, applied uint64) []string {
 type replay struct {
 	log     *diskLog
 	machine *fsm.StateMachine
-	// late is the number of commands that arrived in a later leadership session. confirmed is the
-	// last entry at which a majority had the same running hash.
+	// late is the number of commands that reached the log after their leadership session had ended.
+	// confirmed is the last entry at which a majority had the same running hash.
 	late      int
 	confirmed uint64
 }
 
-// run applies entries up to an index. A checkpoint with another running hash is an error.
+// run applies entries up to an index. It is an error if a checkpoint in the log has a different
+// running hash than the replay.
 func (r *replay) run(until uint64) []string {
 	for index := uint64(1); index <= until; index++ {
 		var entry raft.Log
@@ -126,7 +127,7 @@ func (r *replay) run(until uint64) []string {
 
 func (r *replay) note(entry []byte, results []fsm.Result) {
 	var batch fsmpb.Batch
-	_ = proto.Unmarshal(entry, &batch) // valid: it was applied
+	_ = proto.Unmarshal(entry, &batch) // cannot fail: the entry was just applied
 	for i, c := range batch.GetCommands() {
 		refusal := results[i].Refusal
 		if refusal != nil && refusal.Code == fsm.StaleSession {

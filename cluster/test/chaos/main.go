@@ -42,7 +42,7 @@ const (
 	phaseRestores = "restores"
 )
 
-// program is the command line.
+// program holds the options of a run: its flags, and what this machine supports.
 type program struct {
 	keysteward, geth string
 	nodes            int
@@ -57,7 +57,7 @@ type program struct {
 	kubernetes       string
 	disks            bool
 	noLoops          error // why there are no loop devices
-	// crash replaces random faults by each fault at each point.
+	// crash injects each fault at each failpoint of a deposit, instead of random faults.
 	crash  bool
 	runs   int
 	points []failpoint.Name

@@ -9,10 +9,10 @@ import (
 
 const (
 	maxOverlap = 3 // faults at a time
-	// recoveryTime is what the plan of the phase duties allows for a node to become healthy after a
-	// fault.
+	// recoveryTime is how long the plan of the phase "duties" gives a node to become healthy after
+	// a fault.
 	recoveryTime = 2 * time.Second
-	// rejoinTime is what it adds for a member that has lost its disk.
+	// rejoinTime is added to recoveryTime for a member that has lost its disk.
 	rejoinTime = 25 * time.Second
 )
 
@@ -22,7 +22,7 @@ type plannedFault struct {
 	at       time.Duration // since the start of the plan
 	duration time.Duration
 	leader   bool   // affects the leader at that time
-	member   int    // else this member, from 0, or the next one if it has a fault already
+	member   int    // target otherwise, from 0; the next member if this one has a fault
 	seed     uint64 // seed of its details
 }
 
@@ -58,12 +58,13 @@ func plan(p program, kinds []faultKind) []plannedFault {
 	return nil
 }
 
-// planMinority delays each fault until only a minority of the members has one, so that most duties
-// can be judged. A fault of all members overlaps with no other. No two faults begin within the
-// window of one duty: no timeout is short enough to replace one leader after another in that time.
+// planMinority delays each fault until only a minority of the members has a fault, so that most
+// duties can be judged. A fault of all members overlaps with no other. No two faults begin within
+// the window of one duty: no timeout is short enough to replace one leader after another in that
+// time.
 func planMinority(p program, r *rand.Rand, kinds []faultKind, weight int) (list []plannedFault) {
-	// Each member of the minority has an entry: the time at which it has recovered from its last
-	// fault.
+	// free has one slot for each member that may be unhealthy. A slot holds the time at which its
+	// last fault is over and the member has recovered.
 	free := make([]time.Duration, minority(p.nodes))
 	for earliest := time.Duration(0); ; {
 		s := drawFault(r, pick(kinds, r.IntN(weight)), p.nodes)

@@ -14,7 +14,8 @@ import (
 
 const (
 	patience = 20 * time.Second
-	// predecessorTime is the wait after which an operator checks for an earlier holder.
+	// predecessorTime is how long a pod waits for keys before an operator checks for an earlier
+	// holder.
 	predecessorTime = 2 * time.Second
 )
 
@@ -80,7 +81,7 @@ func (p *pod) simulate(ctx context.Context) {
 	p.terminate(ctx, uid, mine.Fence)
 }
 
-// newUID depends only on the seed.
+// newUID returns a pod UID that depends only on the seed.
 func (p *pod) newUID() string {
 	var id uuid.UUID
 	for i := range id {
@@ -92,7 +93,8 @@ func (p *pod) newUID() string {
 	return id.String()
 }
 
-// obtain requests keys until they are assigned; nil if that takes too long. The pod then signs.
+// obtain requests keys until they are assigned, and records that the pod signs from then on. It
+// returns nil if that takes too long.
 func (p *pod) obtain(ctx context.Context, uid string, keys int64) *history.Holding {
 	for began := time.Now(); ctx.Err() == nil && time.Since(began) < patience; {
 		o := p.allocate(ctx, p.anyNode(), p.name, uid, keys)
@@ -108,8 +110,8 @@ func (p *pod) obtain(ctx context.Context, uid string, keys int64) *history.Holdi
 	return nil
 }
 
-// confirmPredecessor lets an operator confirm that an earlier pod with this name has stopped. Its
-// request may have been applied late.
+// confirmPredecessor confirms, as an operator, that an earlier pod with this name has stopped. That
+// pod may hold keys because its request was applied late.
 func (p *pod) confirmPredecessor(ctx context.Context, uid string) {
 	o := p.read(ctx, p.anyNode(), p.name, history.Read)
 	hasPredecessor := o.Outcome == history.Done && o.Held != nil && o.Held.UID != uid
@@ -127,7 +129,7 @@ func (p *pod) releaseOnly(ctx context.Context, uid string, fence int64) {
 	p.release(ctx, p.anyNode(), p.name, uid, fence, false)
 }
 
-// terminate terminates the pod, and lets an operator confirm it until that succeeds.
+// terminate stops the pod, and repeats the operator's confirmation until it succeeds.
 func (p *pod) terminate(ctx context.Context, uid string, fence int64) {
 	p.signing.End(uid, p.rec.Now())
 	for ctx.Err() == nil {

@@ -19,7 +19,7 @@ const (
 	// comeTime limits the wait for a process at a failpoint. If none arrives, there may be nothing
 	// to do.
 	comeTime = 8 * time.Second
-	// successorTime limits the wait for a successor, which can need the vote of the member with the
+	// successorTime limits the wait for a successor, which may need the vote of the member with the
 	// slow clock. transferTime limits a leadership transfer. Together they are below 20 s, after
 	// which a former leader that is held at a failpoint would exit.
 	successorTime = 7 * time.Second
@@ -31,8 +31,8 @@ var errNotTransferred = overdueError("leadership was not transferred")
 // healNothing heals a fault that was not injected.
 func healNothing(context.Context) error { return nil }
 
-// holdAt waits until a process is held at a failpoint, and reserves its member. ok is false if
-// there is none, or if it has another fault. The caller must release the point.
+// holdAt waits until a process is held at a failpoint, and reserves its member. ok is false if no
+// process arrives, or if the member has another fault. The caller must release the point.
 func (s *testCluster) holdAt(ctx context.Context, point failpoint.Name) (member int, ok bool, err error) {
 	if err := s.Points.Arm(point); err != nil {
 		return 0, false, err
@@ -74,7 +74,7 @@ func (s *testCluster) find(is func(member int) bool) int {
 
 // interruptAtPoint kills, pauses or isolates a leader between two steps of a deposit.
 func (s *testCluster) interruptAtPoint(_ int, r *rand.Rand) faults.Fault {
-	// Steps next to sending are the most critical ones.
+	// The steps just before and after sending are the most critical, so they are drawn more often.
 	points := append(deposits.Failpoints(), deposits.PointSigned, deposits.PointSigned,
 		deposits.PointLogged, deposits.PointSent)
 	point := points[r.IntN(len(points))]
@@ -98,7 +98,8 @@ func (s *testCluster) interruptAtPoint(_ int, r *rand.Rand) faults.Fault {
 		})
 }
 
-// healAndRelease also releases the point, if there is one, and the member.
+// healAndRelease returns a function that calls heal, and then releases the point, if there is one,
+// and the member.
 func (s *testCluster) healAndRelease(
 	heal func(context.Context) error, point failpoint.Name, member int,
 ) func(context.Context) error {
@@ -113,8 +114,8 @@ func (s *testCluster) healAndRelease(
 }
 
 // proposeLate holds a leader that has accepted commands but not proposed them to Raft. Another node
-// leads meanwhile, then the first one again, which proposes the commands of its earlier leadership
-// session.
+// leads meanwhile, and then the first node leads again and proposes the commands of its earlier
+// leadership session.
 func (s *testCluster) proposeLate(_ int, _ *rand.Rand) faults.Fault {
 	return faults.New(
 		"propose commands of an earlier session",
@@ -129,7 +130,8 @@ func (s *testCluster) proposeLate(_ int, _ *rand.Rand) faults.Fault {
 				return healNothing, err
 			}
 			defer s.unreserve(member)
-			// A leadership transfer would wait: its audit record comes after the held commands.
+			// Isolate the leader, because a leadership transfer would block: its audit record would
+			// queue behind the held commands.
 			heal, err := s.Isolate(member).Inject(ctx)
 			if err != nil {
 				return nil, errors.Join(err, s.Points.Release(node.PointEnqueue))
@@ -138,7 +140,7 @@ func (s *testCluster) proposeLate(_ int, _ *rand.Rand) faults.Fault {
 			if failed := heal(ctx); failed != nil {
 				return nil, errors.Join(failed, s.Points.Release(node.PointEnqueue))
 			}
-			if err == nil { // other faults can prevent it
+			if err == nil { // other faults can prevent the election
 				_ = await.For(ctx, transferTime, errNotTransferred, func() bool {
 					s.transferTo(ctx, member) // fails until the others can reach it
 					return s.leads(ctx, member)

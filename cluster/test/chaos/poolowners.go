@@ -29,23 +29,26 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
+// This file simulates the owners of named pools. One owner pays for its own deposits: the cluster
+// offers keys, which means that it hands out their deposit data, and the owner sends the deposits.
+
 const (
-	// Each ownerGap a pod of each pool asks for a key. The pool `limited` reaches its limit around
-	// the time of a backup.
+	// Once every ownerGap, a pod of each pool asks for a key. The pool `limited` reaches its limit
+	// around the time of a backup.
 	ownerGap  = time.Second
 	ownerPods = 16
-	// batchGap is the time between batches of offered keys, latePayment the mean delay of a late
+	// batchGap is the time between batches of offered keys. latePayment is the mean delay of a late
 	// payer.
 	batchGap    = 3 * time.Second
 	latePayment = 8 * time.Second
 )
 
-// The fates of offered keys. Each batch has one key with each.
+// These are the ways in which an offered key is paid for. Each batch has one key for each way.
 const (
 	paidAtOnce = iota
 	paidLate
 	paidTwice
-	frontRun     // with other credentials, before the owner
+	frontRun     // a thief deposits first, with other withdrawal credentials
 	badSignature // like frontRun, but the first deposit is invalid
 	paidAfterRestore
 	fates
@@ -55,8 +58,8 @@ const (
 type poolOwners struct {
 	cluster *testCluster
 	seen    *observations
-	seed    *validator.Seed // with which a thief signs
-	// restores counts the confirmed ones.
+	seed    *validator.Seed // lets the thief sign deposits
+	// restores counts the confirmed restores.
 	restores atomic.Int64
 	// maxBatches limits the batches of offered keys, unless it is zero.
 	maxBatches atomic.Int64
@@ -81,7 +84,7 @@ func newPoolOwners(ctx context.Context, s *testCluster, seen *observations) (*po
 	for name, spec := range ledger.Pools() {
 		var last error
 		if err := await.For(ctx, workTime, errOperator, func() bool {
-			// the feature level is raised first
+			// This fails until the cluster has raised its feature level.
 			last = o.toLeader(ctx, http.MethodPut, "/v1/pools/"+name, spec, nil)
 			return last == nil
 		}); err != nil {
@@ -91,7 +94,8 @@ func newPoolOwners(ctx context.Context, s *testCluster, seen *observations) (*po
 	return o, nil
 }
 
-// toLeader tries each node once.
+// toLeader sends a request to each node in turn, starting with the last known leader, until one
+// succeeds.
 func (o *poolOwners) toLeader(ctx context.Context, method, path string, body, into any) (err error) {
 	encoded, _ := json.Marshal(body) //nolint:errchkjson // types of the API
 	apis := o.cluster.Nodes.APIs()
@@ -106,8 +110,8 @@ func (o *poolOwners) toLeader(ctx context.Context, method, path string, body, in
 	return err
 }
 
-// askForKeys lets pods ask in turn. Their names begin with that of their pool, and they never
-// release a key.
+// askForKeys lets pods ask for keys in turn. A pod's name begins with the name of its pool. The
+// pods never release a key.
 func (o *poolOwners) askForKeys(ctx context.Context) {
 	for n := 0; sleep.For(ctx, ownerGap) == nil; n++ {
 		for _, pool := range []string{ledger.Limited, ledger.External} {
@@ -133,11 +137,12 @@ func poolOfPod(name string) string {
 
 type payment struct {
 	due      time.Time
-	restores int64 // that it waits for
+	restores int64 // number of restores to wait for
 	data     validator.DepositData
 }
 
-// pay gets batches of deposit data, repeating each until it is answered, and pays.
+// pay requests batches of deposit data, repeats each request until it is answered, and pays the
+// deposits.
 func (o *poolOwners) pay(ctx context.Context, r *rand.Rand) {
 	var queue []payment
 	for batch, next := 0, time.Now(); sleep.For(ctx, operatorGap) == nil; {
@@ -207,8 +212,9 @@ func (o *poolOwners) plan(file wire.DepositData, scenario int, r *rand.Rand) []p
 	return []payment{{data: d}}
 }
 
-// forge signs with the secret of a new key. Its index is near the number of known files, unless
-// answers were lost.
+// forge signs deposit data with the secret of a newly offered key. It searches for the key's
+// derivation index, which is near the number of deposit files received so far, unless responses
+// were lost.
 func (o *poolOwners) forge(d validator.DepositData) validator.Signature {
 	for n := len(o.files) - 1; n < 2*len(o.files)+100; n++ {
 		//nolint:gosec // not negative
@@ -230,8 +236,9 @@ func (o *poolOwners) offered() (pubkeys []string) {
 	return pubkeys
 }
 
-// repair is what an admin does after a restore: register all deposit data, name the pools of
-// adopted keys by their credentials, and confirm that they run nowhere else. It can be repeated.
+// repair is what an admin does after a restore: register all deposit data, move each adopted key (a
+// key of the seed whose deposit the cluster found on the chain) to the pool that matches its
+// withdrawal credentials, and confirm that the key runs nowhere else. It can be repeated.
 func (o *poolOwners) repair(ctx context.Context, operator *client.Client) error {
 	o.mu.Lock()
 	files := slices.Clone(o.files)
@@ -271,7 +278,7 @@ func (o *poolOwners) placeAdopted(ctx context.Context, operator *client.Client) 
 	return nil
 }
 
-// overpaid returns the violations that do not end by waiting.
+// overpaid returns the violations that waiting cannot resolve: excess payments and wrong offers.
 func (o *poolOwners) overpaid(chain *ledger.Ledger) []string {
 	found := limitViolations(chain.Overpaid(o.offered()))
 	o.mu.Lock()

@@ -31,8 +31,9 @@ const (
 	gatherTime = 200 * time.Millisecond
 )
 
-// pauseUnderLoad pauses a node under load. So responses of other members are in transit during the
-// pause. They let the node consider itself the leader after the pause, with many commands to log.
+// pauseUnderLoad pauses a node under load, so that responses of other members are in transit when
+// the pause begins. These responses let the node consider itself the leader after the pause, with
+// many commands to log.
 func (s *testCluster) pauseUnderLoad(member int, _ *rand.Rand) faults.Fault {
 	pausing := s.Pause(member)
 	return faults.New(pausing.Name(), func(ctx context.Context) (func(context.Context) error, error) {
@@ -118,14 +119,14 @@ func (s *testCluster) replaceDisk(member int, _ *rand.Rand) faults.Fault {
 	return s.healToVoter(member, s.Replace(member))
 }
 
-// damageFiles damages files of a member. It must refuse to start, and then restarts with an empty
-// disk and a new ID.
+// damageFiles damages files of a member. The node must refuse to start, and is then restarted with
+// an empty disk and a new ID.
 func (s *testCluster) damageFiles(member int, r *rand.Rand) faults.Fault {
 	list := slices.DeleteFunc(faults.Damages(), func(d faults.Damage) bool { return d.OfSnapshot() && !s.snapshots })
 	return s.healToVoter(member, s.Damage(member, list[r.IntN(len(list))], r))
 }
 
-// healToVoter heals the fault and waits until the member is a voter again.
+// healToVoter wraps a fault so that healing it also waits until the member is a voter again.
 func (s *testCluster) healToVoter(member int, f faults.Fault) faults.Fault {
 	return faults.New(f.Name(), func(ctx context.Context) (func(context.Context) error, error) {
 		undo, err := f.Inject(ctx)
@@ -139,7 +140,7 @@ func (s *testCluster) healToVoter(member int, f faults.Fault) faults.Fault {
 	})
 }
 
-// fillDisk leaves no space, a little, or less than --min-free-disk.
+// fillDisk fills a member's disk. It leaves no space, a little, or less than --min-free-disk.
 func (s *testCluster) fillDisk(member int, r *rand.Rand) faults.Fault {
 	left := []uint64{0, 64 << 10, 8 << 20}
 	return s.DiskFull(member, left[r.IntN(len(left))])

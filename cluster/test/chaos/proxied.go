@@ -23,8 +23,8 @@ const (
 	// over the slot.
 	proxiedPods = 3
 	// proxiedKeys is the number of keys of such a pod. They take turns, so that a duty has ended
-	// before the next one of its key begins. Otherwise the later duty could overtake the earlier
-	// one, which the signer would rightly refuse.
+	// before the next duty of the same key begins. Otherwise the later duty could overtake the
+	// earlier one, which the signer would rightly refuse.
 	proxiedKeys = 4
 )
 
@@ -100,8 +100,8 @@ func (p *proxiedPod) start(ctx context.Context, s *testCluster, firstNode int) e
 	return nil
 }
 
-// startProxy gives the pod a token of its own, so that it shares no limit with the clients that
-// misbehave.
+// startProxy starts the pod's signer proxy. It gives the pod a token of its own, so that it shares
+// no limit with the clients that misbehave.
 func (p *proxiedPod) startProxy(ctx context.Context, s *testCluster, firstNode int) error {
 	token := filepath.Join(s.dir, p.name+".token")
 	createArgs := []string{
@@ -149,8 +149,8 @@ func (p *proxiedPod) askInEverySlot(ctx context.Context, offset time.Duration, r
 	}
 }
 
-// ask completes the request even if the context ends. The signature is checked with those of all
-// other clients.
+// ask requests one signature, and completes the request even if the context ends. The signature is
+// later checked together with all other clients' signatures.
 func (p *proxiedPod) ask(ctx context.Context, key, what string, slot int64, message []byte) dutyRequest {
 	d := dutyRequest{name: fmt.Sprintf("%s of slot %d for %s, key %.10s", what, slot, p.name, key), began: time.Now()}
 	d.leader = int(p.seen.leader.Load())

@@ -28,16 +28,16 @@ const (
 var errTwoUsers = errors.New("a keystore is in two places")
 
 // keyCustody tracks imported keys whose secrets leave the cluster: to pods as keystores, by an
-// export, or back to their owner. Its operator does only what the runbook says, and trusts a
-// running cluster to remember what it was told.
+// export, or back to their owner. Its operator does only what the runbook says, and does not repeat
+// a command that a surviving cluster should remember.
 type keyCustody struct {
 	operator *client.Client
 	repeat   func(ctx context.Context, name string, command func() error) error
 	secrets  map[validator.PublicKey]*validator.SecretKey
-	// users has the party that signs with each key.
+	// users maps each key to the party that signs with it.
 	users    map[validator.PublicKey]string
 	exported validator.PublicKey
-	// late was imported after the backup.
+	// late is the last key that was imported after the backup.
 	late validator.PublicKey
 	pods int
 }
@@ -75,7 +75,7 @@ func (c *keyCustody) importNew(ctx context.Context) (validator.PublicKey, error)
 	return secret.PublicKey(), c.moveIn(ctx, secret.PublicKey())
 }
 
-// moveIn stops a key outside, imports it, and confirms that.
+// moveIn stops the outside user of a key, imports the key, and confirms that it runs nowhere else.
 func (c *keyCustody) moveIn(ctx context.Context, pubkey validator.PublicKey) error {
 	delete(c.users, pubkey)
 	return c.repeat(ctx, "import", func() error {
@@ -124,13 +124,14 @@ func (c *keyCustody) startPod(ctx context.Context, keys int) error {
 	return err
 }
 
-// stopPods stops the pods. That is enough for the confirmation of a restore, since the pod of the
-// backup has long ended.
+// stopPods stops the pods. That is enough for the confirmation of a restore, because the pod that
+// the backup knows ended long ago.
 func (c *keyCustody) stopPods() {
 	maps.DeleteFunc(c.users, func(_ validator.PublicKey, user string) bool { return user != outsider })
 }
 
-// freeKeys stops and releases all pods, and returns the keys that the cluster then offers.
+// freeKeys stops and releases all pods, and returns the keys that the cluster would then give to a
+// pod as keystores.
 func (c *keyCustody) freeKeys(ctx context.Context) (free []validator.PublicKey, err error) {
 	c.stopPods()
 	err = c.repeat(ctx, "release of keystores", func() error {
@@ -171,8 +172,8 @@ func (c *keyCustody) releasePods(ctx context.Context) error {
 	return err
 }
 
-// live does what the backup lacks: it exports a key, gives one back to its owner, imports one, and
-// starts another pod.
+// live makes changes that the backup does not contain: it exports a key, gives one back to its
+// owner, imports one, and starts another pod.
 func (c *keyCustody) live(ctx context.Context) error {
 	free, err := c.freeKeys(ctx)
 	if err != nil {
@@ -226,8 +227,8 @@ func (c *keyCustody) beforeConfirmation(ctx context.Context, how incident, r wir
 	return err
 }
 
-// confirmPodOfBackup confirms the stop of the first pod if its only key was just retired. That
-// key's pause names the pod.
+// confirmPodOfBackup confirms that the first pod has stopped, if the pod has no allocation because
+// its only key was just retired. The key's pause still names the pod.
 func (c *keyCustody) confirmPodOfBackup(ctx context.Context) error {
 	const pod = "files-1"
 	return c.repeat(ctx, "stop of the first pod", func() error {
@@ -252,7 +253,8 @@ func (c *keyCustody) resumeKeysOfPods(ctx context.Context, r wire.Restore) error
 	}
 	request := wire.ResumeRequest{ConfirmStopped: true}
 	for _, p := range r.PausedKeys {
-		// Resuming ends every reason of a pause, and a retired key still runs outside.
+		// Resuming clears all reasons for a pause at once, so skip retired keys, which still run
+		// outside the cluster.
 		if strings.HasPrefix(p.Reason, "had its keystore in pod") && !strings.Contains(p.Reason, "was retired before") {
 			request.Targets.Pubkeys = append(request.Targets.Pubkeys, p.Name)
 		}
@@ -263,7 +265,7 @@ func (c *keyCustody) resumeKeysOfPods(ctx context.Context, r wire.Restore) error
 	})
 }
 
-// takeAll gives a new pod every keystore that the cluster offers.
+// takeAll gives a new pod every keystore that the cluster is willing to allocate.
 func (c *keyCustody) takeAll(ctx context.Context) error {
 	free, err := c.freeKeys(ctx)
 	if err != nil {

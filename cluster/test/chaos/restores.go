@@ -33,7 +33,7 @@ var (
 	errNoOffers   = overdueError("the cluster offers no keys")
 )
 
-// incident is a way to get a restored cluster.
+// incident is an event that ends with a recovered or restored cluster.
 type incident int
 
 const (
@@ -64,7 +64,8 @@ type restoreRound struct {
 // restoreBackups runs one round and returns the violations.
 func (p program) restoreBackups(ctx context.Context, out io.Writer, s *testCluster) (found []string, err error) {
 	x := &restoreRound{program: p, cluster: s, r: rand.New(rand.NewPCG(p.seed, 2))} //nolint:gosec // not a secret
-	// These wait for deposits and commands, which a restore stops.
+	// Leave out the faults at failpoints: they wait for deposits and commands, which a restore
+	// stops.
 	x.kinds = slices.DeleteFunc(p.kinds(), func(k faultKind) bool { return k.scope == place })
 	x.operator, err = s.newClient(0, callTime)
 	if err != nil {
@@ -109,14 +110,14 @@ func (x *restoreRound) run(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	if err := x.clients.awaitSignatures(ctx); err != nil { // that the backup lacks
+	if err := x.clients.awaitSignatures(ctx); err != nil { // signatures that the backup lacks
 		return fmt.Errorf("after the backup: %w", err)
 	}
 	if err := x.awaitOffer(ctx); err != nil {
 		return err
 	}
-	// The recovery comes first: it empties the log, and the final audit needs a whole one, which
-	// the total loss begins.
+	// The recovery from quorum loss comes first because it empties the log. The final audit needs a
+	// log that begins at index 1, and the total loss later starts such a log.
 	incidents := []incident{quorumLoss, restoreOverCluster, totalLoss}
 	if x.r.IntN(2) == 0 {
 		slices.Reverse(incidents[1:])
@@ -151,7 +152,8 @@ func (x *restoreRound) survive(ctx context.Context, how incident) error {
 	return errors.Join(x.custody.takeAll(ctx), x.awaitOffer(ctx))
 }
 
-// resumePayments ends the hold of a restore, unless an account is stopped for another reason too.
+// resumePayments lifts the hold that a restore puts on payments, unless the funding account is also
+// stopped for another reason.
 func (x *restoreRound) resumePayments(ctx context.Context) error {
 	page, err := x.operator.DepositPage(ctx, "", "")
 	if err != nil {
@@ -165,8 +167,8 @@ func (x *restoreRound) resumePayments(ctx context.Context) error {
 	return nil
 }
 
-// batchesPerStep bounds the offered keys, which each repair handles one by one. Otherwise, the
-// slower a machine is, the more of them it would get.
+// batchesPerStep bounds the offered keys, which each repair handles one by one. Without the bound,
+// a slower machine would get more keys to repair.
 const batchesPerStep = 4
 
 // awaitOffer allows more batches of offered keys, and waits for one.
@@ -188,8 +190,8 @@ func (x *restoreRound) auditPools(ctx context.Context, out io.Writer) (found []s
 	return append(x.cluster.referee.blameDelay(found...), x.clients.poolViolations(ctx)...)
 }
 
-// comparePools reads the chain last, so that it has the deposit of every key that the node has
-// given to a pod.
+// comparePools reads the chain last, so that the ledger has the deposit of every key that the node
+// has given to a pod.
 func (x *restoreRound) comparePools(ctx context.Context) (found []string, state nodeState) {
 	if err := x.clients.owners.placeAdopted(ctx, x.operator); err != nil {
 		return []string{err.Error()}, state
@@ -205,8 +207,9 @@ func (x *restoreRound) comparePools(ctx context.Context) (found []string, state 
 	return x.clients.owners.mismatches(chain, state), state
 }
 
-// loseDisks leaves a new cluster, which does not know what was signed after the backup, or one that
-// was recovered from the disk of the last leader.
+// loseDisks destroys the disks that an incident loses, and restarts the nodes. A total loss leaves
+// a new cluster, which does not know what was signed after the backup. A quorum loss leaves a
+// cluster that was recovered from the disk of the last leader.
 func (x *restoreRound) loseDisks(ctx context.Context, how incident) (err error) {
 	survivor := -1
 	switch how {
@@ -258,8 +261,8 @@ func (x *restoreRound) restoreWithFaults(ctx context.Context, how incident) erro
 	return x.cluster.awaitHealth(ctx)
 }
 
-// withFaults begins a step just before or after a first fault, because its commands take only a
-// moment. The step's end heals all faults.
+// withFaults begins a step just before or after the first fault, because the step's commands take
+// only a moment. All faults are healed when the step ends.
 func (x *restoreRound) withFaults(ctx context.Context, step func(context.Context) error) error {
 	p := x.program
 	p.seed = x.r.Uint64()
@@ -277,7 +280,8 @@ func (x *restoreRound) withFaults(ctx context.Context, step func(context.Context
 	return step(ctx)
 }
 
-// restore returns when a restore is open, as it already is after a recovery.
+// restore uploads the backup, and returns when the restore is open, that is, awaits confirmation.
+// After a recovery, a restore is open without an upload.
 func (x *restoreRound) restore(ctx context.Context) error {
 	if err := x.repeat(ctx, "restore", func() error { return x.upload(ctx) }); err != nil {
 		return err
@@ -292,7 +296,7 @@ func (x *restoreRound) restore(ctx context.Context) error {
 	})
 }
 
-// confirm returns when validators sign again.
+// confirm confirms the open restore, and returns when validators sign again.
 func (x *restoreRound) confirm(ctx context.Context) error {
 	confirm := func() error { return x.operator.ConfirmRestore(ctx, x.last.Number, false) }
 	if err := x.repeat(ctx, "confirmation", confirm); err != nil {

@@ -14,12 +14,13 @@ import (
 // steadyPods is the number of validators that keep their one key during all restores.
 const steadyPods = 6
 
-// restoreWorkload has validators whose keys move, steady ones, and depositors. Stop it.
+// restoreWorkload has validators whose keys move, validators that keep their keys, and depositors.
+// The caller must stop it.
 type restoreWorkload struct {
 	*workload
 
 	mu     sync.Mutex
-	steady []string // keys
+	steady []string // public keys of the steady validators
 }
 
 func startRestoreWorkload(ctx context.Context, s *testCluster, p program) (_ *restoreWorkload, err error) {

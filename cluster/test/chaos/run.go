@@ -15,9 +15,9 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// This file runs the phases of the chaos test. By default these are faults, duties and restores,
-// and the first one that does not pass ends the run. Each phase has a new cluster of real
-// processes. The phases faults and duties take these steps ([program.injectRandomFaults]):
+// This file runs the phases of the chaos test. By default these are "faults", "duties" and
+// "restores", and the first one that does not pass ends the run. Each phase has a new cluster of
+// real processes. The first two phases take these steps ([program.injectRandomFaults]):
 //
 //  1. Start the clients, which record what they see.
 //  2. Inject the faults of a plan that is drawn from the seed. Stop early if a violation is already
@@ -32,13 +32,13 @@ var errNoWork = overdueError("the cluster does not accept changes")
 const (
 	// afterTime is how long clients continue after all faults were healed.
 	afterTime = 3 * time.Second
-	// workTime is the limit for the first changes after that.
+	// workTime limits the wait for the first changes after all faults were healed.
 	workTime = 30 * time.Second
 	// glanceTime is the time between checks for violations that make further faults useless.
 	glanceTime = time.Second
-	// restoreShare divides --duration into the time for which new rounds of restores begin.
+	// New rounds of restores begin for --duration divided by restoreShare.
 	restoreShare = 6
-	// dutyThinkFactor slows the other clients in the phase duties, so that they leave processor
+	// dutyThinkFactor slows the other clients in the phase "duties", so that they leave processor
 	// time for the nodes.
 	dutyThinkFactor = 10
 )
@@ -93,7 +93,7 @@ func (p program) inFolder(ctx context.Context, out io.Writer, dir string) (err e
 	return p.conclude(out, found, err)
 }
 
-// allPhases ends after the first phase that does not pass. It skips faults or duties if --only
+// allPhases ends after the first phase that does not pass. It skips "faults" or "duties" if --only
 // names no fault of that phase.
 func (p program) allPhases(ctx context.Context, out io.Writer, dir string) ([]string, error) {
 	phases := slices.DeleteFunc([]string{phaseFaults, phaseDuties}, func(phase string) bool {
@@ -108,7 +108,7 @@ func (p program) allPhases(ctx context.Context, out io.Writer, dir string) ([]st
 	return p.restoreRounds(ctx, out, dir, p.duration/restoreShare)
 }
 
-// randomPhase runs the phase faults or duties on a new cluster.
+// randomPhase runs the phase "faults" or "duties" on a new cluster.
 func (p program) randomPhase(
 	ctx context.Context,
 	out io.Writer,
@@ -140,8 +140,9 @@ func (p program) withCluster(
 	return test(ctx, out, s)
 }
 
-// restoreRounds runs at least one round, and keeps the folder of the last. Each has a new cluster:
-// every restore makes the search for deposits after the next one longer.
+// restoreRounds runs at least one round, and keeps the folder of the last. Each round has a new
+// cluster, because a cluster searches for its deposits after a restore, and every earlier restore
+// makes that search longer.
 func (p program) restoreRounds(
 	ctx context.Context,
 	out io.Writer,

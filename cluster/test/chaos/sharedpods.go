@@ -21,10 +21,13 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
+// This file simulates the pods of shared pools. Each key of such a pool is loaded by several pods
+// (its copies). A pod reports its state to the leader, and receives its share: the keys to load.
+
 const (
 	reportGap = 400 * time.Millisecond
-	// stateTime is the mean time for which a pod works, hangs or lies. The leader suspects it after
-	// three seconds without a report.
+	// stateTime is the mean time for which a pod works, hangs or lies. The leader suspects a pod
+	// after three seconds without a report.
 	stateTime = 4 * time.Second
 )
 
@@ -37,28 +40,29 @@ type sharedPods struct {
 	calm atomic.Bool
 
 	mu          sync.Mutex
-	loaded      map[string][]string      // by the name of a pod that works
+	loaded      map[string][]string      // keys of each working pod, by its name
 	keys        []string                 // of all pools
 	leftAt      map[string]time.Duration // by UID: when the pod had certainly left
 	podsStarted int
 }
 
-// sharedPodNames has more pods than copies, so that keys move.
+// sharedPodNames names more pods than a key has copies, so that keys move.
 func sharedPodNames() []string {
 	return []string{
 		ledger.Shared + ".0", ledger.Shared + ".1", ledger.Shared + ".2", ledger.Shared + ".3", ledger.SharedToo + ".0",
 	}
 }
 
-// sharedPod is one life of a pod.
+// sharedPod is one pod from its start to its end.
 type sharedPod struct {
 	*validatorClient
 	all    *sharedPods
 	asking errgroup.Group
 	share  wire.PoolShare
-	known  string // version of the loaded keys that the leader has
+	known  string // version of the loaded keys that the leader knows
 	turn   int
-	// unanswered is set after a report that may still arrive, and let the pod join again.
+	// unanswered is set after a report that got no answer. The report may still arrive and make the
+	// pod rejoin its pool.
 	unanswered bool
 }
 
@@ -101,7 +105,7 @@ func (p *sharedPod) simulate(ctx context.Context) {
 	}
 }
 
-// leave leaves the pool, and goes on asking.
+// leave leaves the pool, but continues to ask for signatures.
 func (p *sharedPod) leave(ctx context.Context) {
 	keys := p.keys
 	left := false
@@ -117,7 +121,8 @@ func (p *sharedPod) leave(ctx context.Context) {
 	p.stayInState(ctx, lateTime/2, "", true)
 }
 
-// stayInState reports a state, unless it is empty, and asks for signatures or not.
+// stayInState keeps reporting a state for the duration d, or reports nothing if the state is empty.
+// If signs is true, it also asks for signatures.
 func (p *sharedPod) stayInState(ctx context.Context, d time.Duration, state wire.PoolPodReportState, signs bool) {
 	for end := time.Now().Add(d); sleep.For(ctx, reportGap) == nil; {
 		if state != "" {
@@ -162,7 +167,8 @@ func (p *sharedPod) ask(ctx context.Context, others []string) {
 	})
 }
 
-// report loads the keys of the answer, and reports whether there was one.
+// report sends the pod's state and loads the keys in the answer. It returns false if the request
+// failed.
 func (p *sharedPod) report(ctx context.Context, state wire.PoolPodReportState) bool {
 	r := wire.PoolPodReport{
 		Pool:          poolOfPod(p.pod),
@@ -202,7 +208,8 @@ func (p *sharedPod) report(ctx context.Context, state wire.PoolPodReportState) b
 
 const neverSent = -1
 
-// post returns the status of any node's answer, neverSent, or 0 if the answer is missing.
+// post sends a report to a random node. It returns the HTTP status, neverSent if it could not
+// connect, or 0 if the answer is missing.
 func (p *sharedPod) post(ctx context.Context, r wire.PoolPodReport, share *wire.PoolShare) int {
 	ctx, cancel := context.WithTimeout(ctx, shortTime)
 	defer cancel()
@@ -228,8 +235,8 @@ func (p *sharedPod) post(ctx context.Context, r wire.PoolPodReport, share *wire.
 	return response.StatusCode
 }
 
-// awaitCopies calms the pods, and waits until each key is loaded by as many as its pool has copies,
-// and has signed again.
+// awaitCopies makes all pods work, and waits until each key is loaded by as many pods as its pool
+// has copies, and has signed again.
 func (s *sharedPods) awaitCopies(ctx context.Context) error {
 	s.calm.Store(true)
 	slot := s.validators.chain.Slot(time.Now()) + 1
@@ -269,8 +276,9 @@ func (s *sharedPods) missingCopies(slot int64) string {
 	return ""
 }
 
-// violations returns the signatures for a pod of another pool, or for one that had left. A repeat
-// of an earlier request is allowed for the latter: its decision can be older.
+// violations returns the signatures for a pod of another pool, or for a pod that had left its pool.
+// A pod that has left may still get a signature that was first requested earlier, because the
+// cluster may have decided on it before the pod left.
 func (s *sharedPods) violations(chain *ledger.Ledger) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -21,23 +21,24 @@ const (
 	calmTime = 300 * time.Millisecond
 	// maxDelay is the maximum delay of connections to the leader.
 	maxDelay = 500 * time.Millisecond
-	// leaderDelay delays the leader's requests until after the next election. Its answers must not
-	// wait, because its successor could then complete no TLS handshake with it before its lease
-	// ends.
+	// leaderDelay delays the leader's requests until after the next election. The leader's
+	// responses must not be delayed, or its successor could not complete a TLS handshake with it
+	// before the leader lease ends.
 	leaderDelay = 4 * time.Second
-	// learnTime limits the wait until it knows of the later term.
+	// learnTime limits the wait until the slow leader learns of the later term.
 	learnTime = 4 * time.Second
-	// cutOffTime covers an election of the others, and the slow leader's lease.
+	// cutOffTime covers an election among the other members, and the slow leader's lease.
 	cutOffTime = 2 * time.Second
 )
 
 func (p program) slowMember() int { return int(p.seed % uint64(p.nodes)) } //nolint:gosec // a handful
 
-// isolateSlowLeader delays all connections from a leader with a slow clock, and its other
-// connections by different times. The leader first holds back all commands, and proposes them at
-// the moment when it can learn of a later term. So two nodes consider themselves the leader, and
-// messages of the new one arrive in another order. That order is random, hence the repetitions.
-// Finally the leader is cut off without holding anything back, while clients read from it.
+// isolateSlowLeader makes the member with the slow clock the leader, delays all its requests, and
+// delays each connection to it by a different time. The leader first holds back all commands, and
+// proposes them at the moment when it can learn of a later term. So two nodes consider themselves
+// the leader, and the new leader's messages arrive out of order. That order is random, hence the
+// repetitions. Finally the leader is cut off without holding anything back, while clients read from
+// it.
 func (s *testCluster) isolateSlowLeader(_ int, _ *rand.Rand) faults.Fault {
 	member := s.slow
 	return faults.New(faults.NodeName(member)+" leads without connections to others",
@@ -61,8 +62,9 @@ func (s *testCluster) isolateSlowLeader(_ int, _ *rand.Rand) faults.Fault {
 		})
 }
 
-// makeLeader reports whether a member leads. The first transfer after an isolation usually fails.
-// The attempts are a second apart, because a leader rejects changes during a transfer.
+// makeLeader transfers leadership to a member, and reports whether it succeeded. The first transfer
+// after an isolation usually fails. The attempts are a second apart, because a leader rejects
+// changes during a transfer.
 func (s *testCluster) makeLeader(ctx context.Context, member int) bool {
 	const attempts = 4
 	leads := func() bool { return s.leads(ctx, member) }

@@ -73,7 +73,8 @@ func randomOperation(r *rand.Rand, keys []string) wire.StakeOperation {
 	return op
 }
 
-// ask can be refused, as while the key has an unfinished change.
+// ask requests a stake change. The cluster can refuse it, for example while the key has an
+// unfinished change.
 func (*stakers) ask(ctx context.Context, cluster *testCluster, node int, id string, op wire.StakeOperation) error {
 	c, err := cluster.newClient(node, depositPatience)
 	if err != nil {
@@ -84,8 +85,8 @@ func (*stakers) ask(ctx context.Context, cluster *testCluster, node int, id stri
 	return err
 }
 
-// violations compares the state with what was asked for and acknowledged. The ledger compares it
-// with the chain.
+// violations compares the state with what was asked for and acknowledged. Package ledger compares
+// the state with the chain.
 func (s *stakers) violations(state nodeState) (found []string) {
 	recorded := map[string]bool{}
 	for _, change := range state.Changes {

@@ -20,8 +20,8 @@ const (
 	usualSync = 50 * time.Millisecond
 )
 
-// stallMonitor records when the test's own machine stalls. It measures where the test injects no
-// fault.
+// stallMonitor records when the test's own machine stalls. It measures only the test's own process
+// and file, which no injected fault affects.
 type stallMonitor struct {
 	mu     sync.Mutex
 	stalls []span // sorted by their beginnings
@@ -50,7 +50,8 @@ func (m *stallMonitor) addStall(s span) {
 	m.stalls = slices.Insert(m.stalls, at, s)
 }
 
-// stalledIn counts a time only once, even if both the processor and the disk stalled in it.
+// stalledIn returns how long the machine stalled within a span. A time in which both the processor
+// and the disk stalled counts only once.
 func (m *stallMonitor) stalledIn(s span) (sum time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

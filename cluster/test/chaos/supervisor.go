@@ -38,8 +38,8 @@ func (k *supervisor) supervise(ctx context.Context) {
 		for i := range k.cluster.count {
 			pid := k.cluster.Nodes.PID(i)
 			how, ended := k.cluster.Nodes.Ended(i)
-			// A fault may have ended, and restarted the node, since the process was seen to have
-			// ended.
+			// Compare the PID again: since the check above, a fault may have been healed and have
+			// restarted the node.
 			if !ended || k.injector.hasFault(i) || k.cluster.Nodes.PID(i) != pid {
 				continue
 			}
@@ -62,8 +62,8 @@ func (k *supervisor) report(i int, how string) {
 	k.ended = append(k.ended, fmt.Sprintf("%s: %s: %s", name, how, reason))
 }
 
-// detectedBug reports whether a node stopped because it detected a bug. It will do so after each
-// restart.
+// detectedBug reports whether a node stopped because it detected a bug. Such a node stops again
+// after each restart.
 func (k *supervisor) detectedBug() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -77,7 +77,7 @@ func (k *supervisor) exits() []string {
 	return k.ended
 }
 
-// lastError returns the last line of a log with an error.
+// lastError returns the last line of a log that reports an error.
 func lastError(tail string) string {
 	last := ""
 	for line := range strings.Lines(tail) {

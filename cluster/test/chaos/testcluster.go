@@ -23,17 +23,18 @@ import (
 )
 
 const (
-	// confirmations until a deposit is final: more than one, so that it is included and final in
-	// different passes of the controller.
+	// confirmations is the number of blocks until a deposit is final. It is more than one, so that
+	// a deposit becomes included and final in different passes of the controller.
 	confirmations = 2
-	// quarantineTime is the quarantine after proof, in cluster time.
+	// quarantineTime is the quarantine after proof of termination, in cluster time.
 	quarantineTime = 500 * time.Millisecond
 	pollTime       = 50 * time.Millisecond
 	// diskBytes is the size of disks in memory. They must have room for the log of a long run.
 	diskBytes = 512 << 20
 )
 
-// testCluster contains all processes: nodes, the links between them, and geth. Close it.
+// testCluster contains all processes: nodes, the links between them, and geth. The caller must
+// close it.
 type testCluster struct {
 	faults.Cluster
 	apiClient
@@ -46,7 +47,7 @@ type testCluster struct {
 	stopMeasuring func() error
 	// disks contains the unmount functions.
 	disks []func() error
-	// loopDisks and duties are nil outside the phase duties.
+	// loopDisks and duties are nil outside the phase "duties".
 	loopDisks []*faults.LoopDisk
 	duties    *dutyRecord
 	chain     *ethclient.Client
@@ -136,7 +137,7 @@ func (s *testCluster) authenticate() error {
 	return nil
 }
 
-// newClient returns a client of package client that starts with this node.
+// newClient returns a client.Client that tries the given node first.
 func (s *testCluster) newClient(first int, retryFor time.Duration) (*client.Client, error) {
 	apis := s.Nodes.APIs()
 	first %= len(apis)
@@ -168,7 +169,7 @@ func (p program) hasOwnDisks() bool {
 
 // setUp prepares clocks and disks. In half of the runs, nodes create snapshots every few seconds,
 // but keep the whole log for the audit. The clock of one member is slow, except in the phase
-// duties, which needs the default Raft timeouts.
+// "duties", which needs the default Raft timeouts.
 func (s *testCluster) setUp(ctx context.Context, p program) (err error) {
 	if p.phase == phaseDuties {
 		s.duties = &dutyRecord{nodes: s.count, stalls: &s.referee.stalls}
@@ -186,7 +187,7 @@ func (s *testCluster) setUp(ctx context.Context, p program) (err error) {
 	return err
 }
 
-// mount gives a member a separate disk: one that can be frozen in the phase duties, and otherwise
+// mount gives a member a separate disk: one that can be frozen in the phase "duties", and otherwise
 // one that can be filled.
 func (s *testCluster) mount(ctx context.Context, p program, member int) (err error) {
 	var unmount func() error
@@ -213,7 +214,7 @@ func (s *testCluster) stop() error {
 	return nil
 }
 
-// close copies the contents of disks in memory to the folder.
+// close stops all processes, and copies the contents of the in-memory disks to the run's folder.
 func (s *testCluster) close(ctx context.Context) error {
 	if s.chain != nil {
 		s.chain.Close()

@@ -15,7 +15,7 @@ const seekGap = 3 * time.Second
 // awaitMatchingViolation returns when a violation seems to match --until, or the context ends.
 func (w *workload) awaitMatchingViolation(ctx context.Context) {
 	for sleep.For(ctx, seekGap) == nil {
-		// An interrupted read would leave a part of a block in the ledger.
+		// An interrupted read would leave a partial block in the ledger.
 		if len(w.matchingViolations(context.WithoutCancel(ctx))) > 0 {
 			return
 		}

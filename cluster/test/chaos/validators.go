@@ -25,18 +25,18 @@ import (
 const (
 	// signerPods is the number of pod names whose keys stay in the cluster.
 	signerPods = 4
-	// Short epochs let keys of which the cluster has no complete history sign within seconds.
+	// Epochs are short, so that a key without a complete signing history can sign within seconds.
 	secondsPerSlot = 1
 	slotsPerEpoch  = 2
-	// holdTime is the mean time for which a validator has its keys, lateTime that for which it
-	// continues to ask after it lost them.
+	// holdTime is the mean time for which a validator has its keys. lateTime is the mean time for
+	// which it continues to ask for signatures after it has lost them.
 	holdTime = 6 * time.Second
 	lateTime = 2 * time.Second
 	// dutyGap is the mean time between duties of a validator.
 	dutyGap = 200 * time.Millisecond
 	// dutyTime is the limit for a request.
 	dutyTime = 8 * time.Second
-	// maxRequests is the number of requests of a validator at a time.
+	// maxRequests limits the concurrent requests of a validator.
 	maxRequests = 12
 	// maxVersions is the number of conflicting messages for one duty.
 	maxVersions = 3
@@ -55,13 +55,14 @@ type validators struct {
 	cluster  *testCluster
 	chain    duties.Chain
 	received *slashing.Signatures
-	// revisit lets half of the duties be for the last slot in which the key signed, however old.
+	// revisit makes half of the duties reuse the last slot in which the key signed, however old
+	// that slot is.
 	revisit bool
 
 	asked, signed, refused, missed atomic.Int64 // signed does not count repeats
 
 	mu    sync.Mutex
-	times []time.Duration // of new signatures
+	times []time.Duration // when new signatures arrived
 }
 
 func newValidators(s *testCluster) *validators {
@@ -92,8 +93,8 @@ func (v *validators) run(ctx context.Context, p *pod) {
 	}
 }
 
-// awaitSigning waits for some new signatures. Their time limit begins only when they have been
-// requested, because a validator first needs keys, and those may need deposits.
+// awaitSigning waits for some new signatures. The time limit for signing begins only when the
+// signatures have been requested, because a validator first needs keys, which may need deposits.
 func (v *validators) awaitSigning(ctx context.Context) error {
 	asked := v.asked.Load()
 	signed := v.signed.Load()
@@ -109,7 +110,7 @@ func (v *validators) awaitSigning(ctx context.Context) error {
 	return nil
 }
 
-// replace ends a pod's holding. Its keys move to the next pod with the name, or to any.
+// replace terminates a pod. Its keys move to the next pod with the same name, or to any other pod.
 func (v *validators) replace(ctx context.Context, p *pod, uid, next string, mine *history.Holding) {
 	if p.r.IntN(3) > 0 {
 		p.allocate(ctx, p.anyNode(), p.name, next, int64(len(mine.Keys)))
@@ -176,7 +177,7 @@ func (c *validatorClient) attempt(ctx context.Context, asking *errgroup.Group) {
 		node := c.r.IntN(c.cluster.count)
 		message := c.chain.Block(slot, version)
 		if !block {
-			// an old one can surround another attestation
+			// With an old source epoch, the attestation can surround another one.
 			source := slot/slotsPerEpoch - 1 - int64(c.r.ExpFloat64())
 			message = c.chain.AttestationSince(source, slot, version)
 		}
@@ -187,7 +188,8 @@ func (c *validatorClient) attempt(ctx context.Context, asking *errgroup.Group) {
 	}
 }
 
-// sign completes requests even if the context ends: their signatures count.
+// sign requests one signature. It completes the request even if the context ends, because every
+// signature must be checked.
 func (c *validatorClient) sign(ctx context.Context, node int, key string, message []byte) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), dutyTime)
 	defer cancel()
@@ -216,18 +218,20 @@ func (c *validatorClient) sign(ctx context.Context, node int, key string, messag
 	}
 }
 
-// violations checks all signatures. Signing has the times at which pods had their keys.
+// violations checks all signatures. The parameter signing has the times at which pods had their
+// keys.
 func (v *validators) violations(signing *history.Signing, now time.Duration) []string {
 	return append(v.forbidden(signing, now), limitViolations(v.received.Invalid())...)
 }
 
-// forbidden returns the signatures that should have been refused. It verifies none, so it is quick.
+// forbidden returns the signatures that should have been refused. It skips their cryptographic
+// verification, so it is quick.
 func (v *validators) forbidden(signing *history.Signing, now time.Duration) []string {
 	foreign := v.received.Foreign(func(key string) []history.Period { return signing.Periods(key, now) })
 	return slices.Concat(limitViolations(v.received.Slashable()), limitViolations(foreign))
 }
 
-// figures returns counts, and the longest times without a new signature in which a leader was
+// figures returns counts, and the longest gaps between new signatures during which a leader was
 // killed.
 func (v *validators) figures(rec *history.Recorder, injected []injectedFault) string {
 	text := fmt.Sprintf("%d signatures requested: %d signed, %d refused, %d missed, the others repeated",
@@ -243,8 +247,9 @@ func (v *validators) figures(rec *history.Recorder, injected []injectedFault) st
 	return text
 }
 
-// outages returns the longest time between two signatures in which a leader was killed, and nothing
-// else happened, and the same with other faults. Signatures are sorted by time.
+// outages returns the longest gap between two signatures during which a leader was killed: alone
+// among the gaps without another fault, and overlapping among the gaps with other faults. The times
+// in signed must be sorted.
 func outages(
 	rec *history.Recorder, signed []time.Duration, injected []injectedFault,
 ) (alone, overlapping time.Duration) {

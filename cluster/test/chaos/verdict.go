@@ -49,9 +49,9 @@ func onlyOverdue(err error) bool {
 	return err != nil && onlyOverdue(errors.Unwrap(err))
 }
 
-// referee applies one rule: that something has not happened in time is a violation only if the
+// referee applies one rule: a missed time limit is a violation only if the
 // machine was not busy. Otherwise it is a doubt, and a run with a doubt neither passes nor accuses
-// the cluster. Something wrong that has happened, such as a slashable signature, is a violation on
+// the cluster. A breach of safety, such as a slashable signature, is a violation on
 // any machine, and never goes through the referee.
 type referee struct {
 	stalls stallMonitor
@@ -60,8 +60,8 @@ type referee struct {
 	doubts []string
 }
 
-// blameDelay takes what is still wrong when a time limit has just passed, and returns the
-// violations.
+// blameDelay takes what is still wrong when a time limit has just passed, and returns it as
+// violations. If the machine was busy, it records doubts instead.
 func (r *referee) blameDelay(findings ...string) (violations []string) {
 	stalled := r.stalls.stalledPercent(busyPeriod)
 	if stalled < busyPercent {
@@ -73,7 +73,8 @@ func (r *referee) blameDelay(findings ...string) (violations []string) {
 	return nil
 }
 
-// blame takes the result of a step that has just ended, and returns the violations.
+// blame takes the result of a step that has just ended, and returns its error as a violation. If
+// the step only timed out on a busy machine, it records a doubt instead.
 func (r *referee) blame(err error) (violations []string) {
 	switch {
 	case err == nil:

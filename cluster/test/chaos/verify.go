@@ -16,7 +16,7 @@ import (
 // verifyTime limits each verify command, which waits for a leader.
 const verifyTime = time.Minute
 
-// verify runs keysteward deposits verify and keysteward audit verify. Nothing may be pending.
+// verify runs `keysteward deposits verify` and `keysteward audit verify`. Nothing may be pending.
 func (s *testCluster) verify(ctx context.Context) []string {
 	return append(s.verifyDeposits(ctx), s.verifyAudit(ctx)...)
 }
@@ -45,9 +45,9 @@ func (s *testCluster) verifyDeposits(ctx context.Context) []string {
 	return limitViolations(misreported(report.Differences, truth.LostByOtherPayer()))
 }
 
-// misreported compares the differences that deposits verify reports with those that the test has
-// caused. The other payer makes invalid deposits on purpose, and a run can end before the valid one
-// follows. The command must report exactly those keys.
+// misreported compares the differences that `deposits verify` reports with those that the test has
+// caused. The external payer (poolOwners) makes invalid deposits on purpose, and a run can end
+// before the valid deposit for such a key follows. The command must report exactly those keys.
 func misreported(differences []verify.Difference, lost []string) (found []string) {
 	reported := map[string]bool{}
 	for _, d := range differences {

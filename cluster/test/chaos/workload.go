@@ -15,7 +15,7 @@ const (
 	readers = 4
 )
 
-// workload contains all clients. Stop it.
+// workload contains all clients. The caller must stop it.
 type workload struct {
 	cluster    *testCluster
 	program    program
@@ -54,7 +54,7 @@ func newWorkload(ctx context.Context, s *testCluster, p program) (_ *workload, e
 	return w, err
 }
 
-// startWorkload returns when validators sign.
+// startWorkload starts all clients, and returns when validators sign.
 func startWorkload(ctx context.Context, s *testCluster, p program) (*workload, error) {
 	w, err := newWorkload(ctx, s, p)
 	if err != nil {
@@ -68,8 +68,8 @@ func startWorkload(ctx context.Context, s *testCluster, p program) (*workload, e
 			return nil, err
 		}
 	}
-	// On a slow machine, the other clients and the faults could delay the first deposits until the
-	// run ends without a signature.
+	// Wait for the first signatures before starting the other clients. On a slow machine, those
+	// clients and the faults could delay the first deposits until the run ends without a signature.
 	w.startValidatorsAndDepositors(ctx)
 	if err := w.validators.awaitSigning(ctx); err != nil {
 		w.stop()
@@ -112,7 +112,7 @@ func (w *workload) startValidatorsAndDepositors(ctx context.Context) {
 	w.running.Go(func() { w.owners.pay(ctx, w.random(700)) })
 }
 
-// poolViolations returns those that waiting does not end.
+// poolViolations returns the violations in pools that waiting cannot resolve.
 func (w *workload) poolViolations(ctx context.Context) []string {
 	chain, err := w.cluster.ledger.Read(ctx)
 	if err != nil {
@@ -142,7 +142,7 @@ func (w *workload) random(stream uint64) *rand.Rand {
 	return rand.New(rand.NewPCG(w.program.seed, stream)) //nolint:gosec // not a secret
 }
 
-// stop waits for all clients.
+// stop stops all clients and waits for them.
 func (w *workload) stop() {
 	w.cancel()
 	w.running.Wait()

@@ -1,9 +1,10 @@
-// Command broken tests the chaos test, which must detect each broken build of builds.go, and pass
-// the controls. scripts/test/chaos-broken runs it in the root of the repository. Its arguments are
-// names of builds; the default is all.
+// Command broken tests the chaos test, which must detect each broken build of builds.go (the
+// product with one safeguard removed), and pass the controls (the intact product).
+// scripts/test/chaos-broken runs it in the root of the repository. Its arguments are names of
+// builds; the default is all.
 //
 // The exit code is 1 if a build has the wrong result. Otherwise it is 3 if the chaos test could not
-// judge one.
+// judge a build.
 package main
 
 import (
@@ -99,8 +100,8 @@ func choose(names []string) ([]build, error) {
 
 func (r *runner) path(name string) string { return filepath.Join(r.dir, name) }
 
-// compile builds the chaos test without the overlay, because its audit replays the log with the
-// intact state machine.
+// compile builds keysteward with an overlay that contains all edits. It builds the chaos test
+// without the overlay, because the test's audit replays the log with the intact state machine.
 func (r *runner) compile(ctx context.Context) error {
 	overlay, err := allEdits(".").WriteOverlay(r.dir)
 	if err != nil {

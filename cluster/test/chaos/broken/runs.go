@@ -23,7 +23,7 @@ const (
 const (
 	shortRun = 15 * time.Second
 	longRun  = 90 * time.Second
-	// overhead is what the limit allows for the start and the audit of a run.
+	// overhead is the part of --limit that is reserved for the start and the audit of a run.
 	overhead = 30 * time.Second
 )
 
@@ -41,7 +41,8 @@ func (r result) from(heading string) string {
 	return ""
 }
 
-// evaluate returns what a run says about the build. Unless that is final, another seed is tried.
+// evaluate returns what a run says about the build. If final is false, the caller tries another
+// seed.
 func (b build) evaluate(r result) (code int, final bool, text string) {
 	violations := r.from("VIOLATIONS")
 	switch {
@@ -98,13 +99,14 @@ func (r *runner) test(ctx context.Context, b build) int {
 func (r *runner) chaos(ctx context.Context, b build, seed uint64, duration time.Duration) result {
 	dir := r.path(b.name)
 	defer os.RemoveAll(dir)
-	// A control also runs with --until, to check that this invents no violation. An empty pattern
-	// matches all.
+	// A control also runs with --until, to check that the quick checks report no false violation.
+	// An empty pattern matches every violation.
 	cmd := exec.CommandContext(ctx, r.path("chaos"), //nolint:gosec // our own program
 		"--keysteward", r.path("keysteward"), "--geth", r.geth, "--dir", dir, "--phase", b.phase, "--only", b.only,
 		"--until", b.expected, "--seed", strconv.FormatUint(seed, 10), "--duration", duration.String())
 	cmd.Env = append(cmd.Environ(), brokenbuild.Variable+"="+b.name)
-	// It must stop its nodes and unmount their disks.
+	// Interrupt the chaos test instead of killing it: it must stop its nodes and unmount their
+	// disks.
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState == nil {

@@ -7,11 +7,12 @@ import (
 	"github.com/keysteward/keysteward/client/pki"
 )
 
-// CertificateExpires gives a node certificates that expire soon. Open connections continue. It is
-// healed by new certificates, which the node must reload automatically.
+// CertificateExpires gives a node certificates that expire soon. Open connections continue. The
+// fault is healed by new certificates, which the node must reload automatically.
 //
-// A node ignores certificates that have expired when it finds them, up to two seconds later, and
-// their end is rounded down to a second. So the fault is certain only with more than three seconds.
+// A node takes up to two seconds to find new certificates, and ignores them if they have expired by
+// then. The expiry time is also rounded down to a second. So the fault is certain to occur only if
+// the certificates are valid for more than three seconds.
 func (s Cluster) CertificateExpires(i int, after time.Duration) Fault {
 	return New("certificates of "+NodeName(i)+" expire in "+after.String(),
 		func(context.Context) (func(context.Context) error, error) {

@@ -14,11 +14,11 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// Cluster is a cluster for faults: nodes with TLS and failpoints, and the links between them. Close
-// it.
+// Cluster is a cluster into which faults can be injected: nodes with TLS and failpoints, and the
+// links between them. The caller must close it.
 type Cluster struct {
 	Nodes *local.Nodes
-	// Points is the value of failpoint.Variable for all nodes.
+	// Points is the folder that controls the failpoints of all nodes (failpoint.Variable).
 	Points failpoint.Folder
 	Links  *Links
 	// PodLinks is nil without [Cluster.RelaySigners].

@@ -20,10 +20,10 @@ import (
 	"github.com/keysteward/keysteward/node/stablestore"
 )
 
-// Damage of the files of a stopped node.
+// Damage is a way to corrupt the files of a stopped node.
 type Damage string
 
-// Damages. The node must detect each of them when it starts.
+// These are the kinds of damage. The node must detect each of them when it starts.
 const (
 	LogCut          Damage = "log cut"
 	LogGarbage      Damage = "log entry garbage"
@@ -39,7 +39,7 @@ const (
 	IDGone          Damage = "node-id missing"
 )
 
-// Damages returns all of them.
+// Damages returns all kinds of damage.
 func Damages() []Damage {
 	return []Damage{
 		LogCut, LogGarbage, LogEntryFlipped, LogMarkGone, LogGone, TermGone, StableGone, StableCut,
@@ -47,25 +47,25 @@ func Damages() []Damage {
 	}
 }
 
-// OfSnapshot reports whether it needs a snapshot.
+// OfSnapshot reports whether the damage affects a snapshot, so that the node must have one.
 func (d Damage) OfSnapshot() bool { return strings.Contains(string(d), "snapshot") }
 
 var (
 	// ErrNothingToDamage means that the node has no such file yet. It was restarted without damage.
 	ErrNothingToDamage = errors.New("no file to damage")
-	// ErrNotNoticed means that a node must refuse to start and did not.
+	// ErrNotNoticed means that a node should have refused to start, but did not.
 	ErrNotNoticed = errors.New("the node started with damaged data")
 )
 
 const (
-	// refuseTime is the limit until a node with damaged data exits.
+	// refuseTime is how soon a node with damaged data must exit.
 	refuseTime = 30 * time.Second
 	snapshots  = "snapshots"
 )
 
 // Damage kills a node, damages its files at random positions and restarts it. The node must exit,
-// or the error wraps ErrNotNoticed. It is healed by a restart with an empty disk: the node joins
-// with a new ID.
+// or the error wraps ErrNotNoticed. The fault is healed by a restart with an empty disk: the node
+// joins with a new ID.
 func (s Cluster) Damage(i int, d Damage, r *rand.Rand) Fault {
 	return New("damage of "+NodeName(i)+": "+string(d), func(ctx context.Context) (func(context.Context) error, error) {
 		if err := s.kill(ctx, i); err != nil {
@@ -89,8 +89,8 @@ func (s Cluster) Damage(i int, d Damage, r *rand.Rand) Fault {
 	})
 }
 
-// Replace kills a node and empties its disk. It is healed by a restart: the node joins with a new
-// ID.
+// Replace kills a node and empties its disk. The fault is healed by a restart: the node joins with
+// a new ID.
 func (s Cluster) Replace(i int) Fault {
 	return New("replace "+NodeName(i), func(ctx context.Context) (func(context.Context) error, error) {
 		if err := s.kill(ctx, i); err != nil {
@@ -187,8 +187,8 @@ func changeOccurrences(log string, what []byte, how func(b []byte, at int) []byt
 	return err
 }
 
-// drawEntry returns the last bytes of a random log entry. They are so few that the files nearly
-// always contain them contiguously.
+// drawEntry returns the last bytes of a random log entry. The piece is so short that the log files
+// nearly always store it contiguously.
 func drawEntry(data string, r *rand.Rand) ([]byte, error) {
 	const part = 32
 	var list [][]byte

@@ -14,8 +14,8 @@ import (
 // ballast is the file that fills a disk.
 const ballast = "ballast"
 
-// MountDisk mounts a separate disk in memory for a node that was not started yet. Unmount it after
-// the node has stopped; this copies its data to the folder.
+// MountDisk mounts a separate disk in memory for a node that was not started yet. Call unmount
+// after the node has stopped; it leaves a copy of the data in the node's folder.
 func (s Cluster) MountDisk(i int, bytes int64) (unmount func() error, err error) {
 	data := s.Nodes.DataDir(i)
 	if err := os.MkdirAll(data, 0o700); err != nil {
@@ -47,9 +47,9 @@ func keepFiles(folder string, unmount func() error) error {
 	return nil
 }
 
-// DiskFull fills a disk of MountDisk except for the given number of bytes. With 0 the node must
-// exit at its next write, otherwise transfer its leadership and report that it is not ready. It is
-// healed by freeing the space and starting the node.
+// DiskFull fills a disk of MountDisk except for the given number of bytes. If no byte is left, the
+// node must exit at its next write. Otherwise it must transfer its leadership and report that it is
+// not ready. The fault is healed by freeing the space and starting the node.
 func (s Cluster) DiskFull(i int, left uint64) Fault {
 	return New(fmt.Sprintf("disk of %s full except for %d bytes", NodeName(i), left),
 		func(context.Context) (func(context.Context) error, error) {
@@ -76,7 +76,8 @@ var errNoDisk = errors.New("is not on a separate disk in memory")
 
 const tmpfsMagic = 0x01021994
 
-// onMemory prevents filling a real disk.
+// onMemory returns an error unless the folder is a tmpfs mount of its own. This check prevents
+// filling a real disk.
 func onMemory(folder string) error {
 	var inside, outside unix.Stat_t
 	var s unix.Statfs_t

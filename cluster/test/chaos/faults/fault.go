@@ -5,12 +5,13 @@ import (
 	"fmt"
 )
 
-// Fault of a node, or of something that nodes need.
+// Fault is a failure of a node, or of something that nodes need.
 type Fault interface {
 	// Name is a description such as "kill n2".
 	Name() string
-	// Inject returns when the fault is in effect. Heal ends it, and restarts the node if the fault
-	// stopped it, without waiting until it is ready. Heal must be called once unless Inject fails.
+	// Inject returns when the fault is in effect. The function heal ends the fault. If the fault
+	// stopped the node, heal restarts the node, but does not wait until it is ready. The caller
+	// must call heal once, unless Inject fails.
 	Inject(ctx context.Context) (heal func(context.Context) error, err error)
 }
 
@@ -41,5 +42,5 @@ func (f fault) Inject(ctx context.Context) (func(context.Context) error, error) 
 	}, nil
 }
 
-// NodeName returns n1 for index 0.
+// NodeName returns the name of the node with this index: "n1" for 0.
 func NodeName(i int) string { return fmt.Sprintf("n%d", i+1) }

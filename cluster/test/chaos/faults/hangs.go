@@ -12,7 +12,7 @@ import (
 // runTime is how long a throttled process or disk works between two stops.
 const runTime = 10 * time.Millisecond
 
-// Frozen lets every write to the disk wait until the fault is healed.
+// Frozen blocks every write to the disk until the fault is healed.
 func (d *LoopDisk) Frozen() Fault {
 	return New("disk of "+d.node+" frozen", func(context.Context) (func(context.Context) error, error) {
 		return func(context.Context) error { return d.thaw() }, d.freeze()

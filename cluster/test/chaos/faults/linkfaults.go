@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// linkFault injects by change, and heals by the functions that it returns.
+// linkFault returns a fault that is injected by calling change, and healed by calling the functions
+// that change returns.
 func linkFault(name string, change func() (undo []func())) Fault {
 	return New(name, func(context.Context) (func(context.Context) error, error) {
 		all := change()
@@ -37,8 +38,8 @@ func (s Cluster) BlockOutgoing(i int) Fault {
 	return linkFault("block traffic from "+NodeName(i), func() []func() { return s.Links.from(i, s.Links.Block) })
 }
 
-// Firewall blocks the connections that others open to a member, while those that it opens keep
-// working. After [Cluster.RelaySigners], pods do not reach it either.
+// Firewall blocks the connections that others open to a member, while the connections that the
+// member opens keep working. After [Cluster.RelaySigners], pods do not reach it either.
 func (s Cluster) Firewall(i int) Fault {
 	return linkFault(NodeName(i)+" accepts no connections", func() []func() {
 		undo := s.Links.to(i, s.Links.BlockCalls)
@@ -58,7 +59,7 @@ func (s Cluster) Disconnect(i int, r *rand.Rand) Fault {
 	})
 }
 
-// Refuse lets a running member refuse the connections of one other member, or of all.
+// Refuse makes a running member refuse the connections of one other member, or of all.
 func (s Cluster) Refuse(i int, r *rand.Rand) Fault {
 	if r.IntN(4) == 0 {
 		return linkFault(NodeName(i)+" refuses all", func() []func() { return s.Links.from(i, s.Links.Refuse) })
@@ -119,7 +120,7 @@ func drawTrafficSelector(r *rand.Rand) trafficSelector {
 	return []trafficSelector{incoming, outgoing, bothWays}[r.IntN(3)]
 }
 
-// forTraffic calls do for this traffic of a member.
+// forTraffic calls do for each direction of a member's traffic that w selects.
 func (l *Links) forTraffic(w trafficSelector, i int, do func(from, to int) (undo func())) (all []func()) {
 	if w != outgoing {
 		all = append(all, l.to(i, do)...)

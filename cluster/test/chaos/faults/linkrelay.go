@@ -34,7 +34,7 @@ func (l *Links) accept(listener net.Listener, member int, to string) {
 	}
 }
 
-// closeAtEnd closes c with the links, unless stop is called before.
+// closeAtEnd closes c when the links are closed, unless stop is called first.
 func (l *Links) closeAtEnd(c io.Closer) (stop func() bool) {
 	return context.AfterFunc(l.ctx, func() { _ = c.Close() })
 }
@@ -60,8 +60,8 @@ func (l *Links) relay(conn net.Conn, caller, member int, to string) {
 		far, _ = (&net.Dialer{Timeout: time.Second}).DialContext(l.ctx, "tcp", cmp.Or(l.diversionOf(member), to))
 	}
 	if far == nil {
-		// a port cannot refuse only one of its callers; a reset before the first byte means the
-		// same to them
+		// A port cannot refuse only one of its callers. Reset the connection before the first byte
+		// instead, which callers treat as a refusal.
 		l.noteRefusal(d)
 		_ = conn.(*net.TCPConn).SetLinger(0)
 		return
@@ -73,7 +73,8 @@ func (l *Links) relay(conn net.Conn, caller, member int, to string) {
 	both.Go(func() { asked = l.forward(far, conn, d, d, l.requestDelay) })
 	both.Go(func() { answered = l.forward(conn, far, d, direction{member, caller}, l.delay) })
 	both.Wait()
-	if errors.Is(asked, net.ErrClosed) && answered != nil { // not the caller has ended it
+	if errors.Is(asked, net.ErrClosed) && answered != nil {
+		// the member closed it without answering
 		l.noteRefusal(d)
 	}
 }
@@ -86,8 +87,9 @@ type packet struct {
 // maxPackets limits the data in transit of a connection.
 const maxPackets = 256
 
-// forward forwards data in order until one connection is closed, then closes both. If there was no
-// data, it returns why reading ended.
+// forward forwards data in order until one connection is closed, then closes both. If no data
+// arrived, it returns the error that ended the reading. The parameter call is the direction in
+// which the connection was opened, and d is the direction of this data.
 func (l *Links) forward(
 	to, from net.Conn, call, d direction, delay func(d direction, share float64) time.Duration,
 ) (empty error) {

@@ -19,9 +19,9 @@ type Links struct {
 	ctx     context.Context // ends when the links are closed
 	cancel  context.CancelFunc
 	running sync.WaitGroup
-	// addresses of the proxies.
+	// addresses has the address of each proxy.
 	addresses []string
-	// forPods admits callers that are no members, as [Pods].
+	// forPods admits callers that are not members. They count as [Pods].
 	forPods bool
 
 	mu      sync.Mutex
@@ -30,7 +30,7 @@ type Links struct {
 	// their directions.
 	blockedCalls map[direction]int
 	// refusing counts the faults that make a member's proxy refuse a caller. refused has the times
-	// of all refusals, right or wrong.
+	// of all refusals, whether the member was down or a fault only pretended so.
 	refusing map[direction]int
 	refused  map[direction][]time.Time
 	conns    map[net.Conn]direction
@@ -40,9 +40,9 @@ type Links struct {
 	scatter      map[direction]time.Duration
 	loss         map[direction]int // in percent
 	losesLarge   map[direction]int
-	// diverted has the address that takes a member's connections in its place.
+	// diverted maps a member to the address that receives its connections instead.
 	diverted map[int]string
-	changed  chan struct{} // closed when one of these changes
+	changed  chan struct{} // closed and replaced by each call of change
 }
 
 type direction struct{ from, to int }
@@ -51,7 +51,7 @@ type direction struct{ from, to int }
 func memberHost(i int) string { return fmt.Sprintf("127.0.0.%d", i+2) }
 
 // NewLinks listens at each address for connections to the member with that index, which listens at
-// the same port of its memberHost. Close them.
+// the same port of its memberHost. The caller must close the links.
 func NewLinks(ctx context.Context, addresses []string) (*Links, error) {
 	return newLinks(ctx, addresses, false)
 }
@@ -105,8 +105,8 @@ func (l *Links) Block(from, to int) (undo func()) {
 	return sync.OnceFunc(func() { l.change(func() { l.blocked[direction{from, to}]-- }) })
 }
 
-// BlockCalls blocks the present and new connections that one member opens to another, until undo is
-// called. Those that the other member opens keep working.
+// BlockCalls blocks the existing and new connections that one member opens to another, until undo
+// is called. Connections that the other member opens keep working.
 func (l *Links) BlockCalls(from, to int) (undo func()) {
 	l.change(func() { l.blockedCalls[direction{from, to}]++ })
 	return sync.OnceFunc(func() { l.change(func() { l.blockedCalls[direction{from, to}]-- }) })
@@ -129,7 +129,7 @@ func (l *Links) Refuse(a, b int) (undo func()) {
 	return sync.OnceFunc(func() { l.change(func() { l.refusing[there]--; l.refusing[back]-- }) })
 }
 
-// RefusedBy counts the members whose connection to this one was refused, or closed without an
+// RefusedBy counts the callers whose connection to a member was refused, or closed without an
 // answer, between two times.
 func (l *Links) RefusedBy(member int, from, until time.Time) (callers int) {
 	l.mu.Lock()
@@ -166,21 +166,21 @@ func (l *Links) Delay(from, to int, by time.Duration) (undo func()) {
 	return l.slow(l.late, direction{from, to}, by)
 }
 
-// DelayRequests is like [Links.Delay], but only for the connections that the first member opens. So
-// it still answers in time.
+// DelayRequests is like [Links.Delay], but only for the connections that the first member opens.
+// That member therefore still answers the other's requests in time.
 func (l *Links) DelayRequests(from, to int, by time.Duration) (undo func()) {
 	return l.slow(l.lateRequests, direction{from, to}, by)
 }
 
 // Scatter delays each connection from one member to another by a different time up to most, until
-// undo is called. So messages on different connections arrive in another order. It adds to
-// [Links.Delay].
+// undo is called. Messages on different connections therefore arrive out of order. The delay adds
+// to [Links.Delay].
 func (l *Links) Scatter(from, to int, most time.Duration) (undo func()) {
 	return l.slow(l.scatter, direction{from, to}, most)
 }
 
 // Lose loses this percentage of the packets from one member to another until undo is called. The
-// proxies see streams, so they model what TCP makes of a loss: the data arrives after a
+// proxies see only streams, so they imitate how TCP handles a loss: the data arrives after a
 // retransmission timeout, and all later data waits for it.
 func (l *Links) Lose(from, to, percent int) (undo func()) {
 	d := direction{from, to}
@@ -199,8 +199,8 @@ func (l *Links) LoseLarge(from, to int) (undo func()) {
 	return sync.OnceFunc(func() { l.change(func() { l.losesLarge[d]-- }) })
 }
 
-// Divert ends the connections to a member, and leads new ones to another address until undo is
-// called.
+// Divert ends the connections to a member, and routes new connections to another address until undo
+// is called.
 func (l *Links) Divert(member int, address string) (undo func()) {
 	set := func(address string) {
 		l.change(func() {
@@ -250,8 +250,8 @@ func (l *Links) change(how func()) {
 	l.changed = make(chan struct{})
 }
 
-// await waits until these directions are open for a connection that was opened in the direction
-// call.
+// await waits until none of the needed directions is blocked, and no BlockCalls applies to call,
+// the direction in which the connection was opened.
 func (l *Links) await(call direction, needed ...direction) error {
 	isBlocked := func(d direction) bool { return l.blocked[d] > 0 }
 	return l.awaitState(func() bool {
@@ -259,7 +259,7 @@ func (l *Links) await(call direction, needed ...direction) error {
 	})
 }
 
-// awaitState calls isOpen with the mutex after each change, until it returns true.
+// awaitState calls isOpen after each change, with the mutex held, until isOpen returns true.
 func (l *Links) awaitState(isOpen func() bool) error {
 	for {
 		l.mu.Lock()
@@ -277,7 +277,8 @@ func (l *Links) awaitState(isOpen func() bool) error {
 	}
 }
 
-// delay of a connection. Its share of the maximum in Scatter is from 0 to 1.
+// delay returns the delay of a connection. The parameter share, from 0 to 1, is the connection's
+// fraction of the maximum that Scatter has set.
 func (l *Links) delay(d direction, share float64) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -7,10 +7,10 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// endsTime is the limit until a node with a failing log exits. All nodes write every few seconds.
+// endsTime is how soon a node with a failing log must exit. All nodes write every few seconds.
 const endsTime = 30 * time.Second
 
-// LogFails lets all writes of a node's log fail: with EIO before or after the write (a failed
+// LogFails makes all writes to a node's log fail: with EIO before or after the write (a failed
 // fsync), or with ENOSPC. The node must exit.
 func (s Cluster) LogFails(i int, how failpoint.LogFault) Fault {
 	return New("log of "+NodeName(i)+": "+string(how), func(ctx context.Context) (func(context.Context) error, error) {
@@ -21,7 +21,7 @@ func (s Cluster) LogFails(i int, how failpoint.LogFault) Fault {
 			if err := s.Points.HealLog(NodeName(i)); err != nil {
 				return err
 			}
-			// It may still be exiting.
+			// The node may still be exiting.
 			return s.start(i)(ctx)
 		}
 		if err := s.awaitEnd(ctx, i, endsTime); err != nil {

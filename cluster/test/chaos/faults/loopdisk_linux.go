@@ -24,9 +24,9 @@ const (
 	withoutFlush    = 2
 )
 
-// cleanUp thaws and unmounts the folder $1 as soon as its input ends. It runs as a process of its
-// own, because nodes cannot even be killed while they wait for a frozen disk. So the disk is also
-// released if the test crashes or is killed.
+// cleanUp is a shell script that thaws and unmounts the folder $1 as soon as its input ends. It
+// runs as a process of its own, because nodes cannot even be killed while they wait for a frozen
+// disk. So the disk is also released if the test crashes or is killed.
 const cleanUp = `read -r _; mountpoint -q "$1" || exit; fsfreeze --unfreeze "$1" 2>/dev/null; umount --lazy "$1"`
 
 // LoopDisk is an ext4 file system on a loop device in memory. It holds the data, the log and the
@@ -36,7 +36,7 @@ type LoopDisk struct {
 	// root stays open, so that a request to freeze or shut down can never reach another file
 	// system.
 	root *os.File
-	// memory has all that has reached the device.
+	// memory is the in-memory file behind the device. It has every write that reached the device.
 	memory  *os.File
 	unmount func() error
 }
@@ -56,8 +56,8 @@ func CheckLoopDisks() error {
 	return nil
 }
 
-// MountLoopDisk mounts a disk for a node that was not started yet. Unmount it after the node has
-// stopped; this copies its files to the folder.
+// MountLoopDisk mounts a disk for a node that was not started yet. Call unmount after the node has
+// stopped; it leaves a copy of the files in the node's folder.
 func (s Cluster) MountLoopDisk(ctx context.Context, i int, bytes int64) (_ *LoopDisk, unmount func() error, err error) {
 	folder := filepath.Dir(s.Nodes.DataDir(i))
 	d := &LoopDisk{node: NodeName(i), folder: folder}
@@ -133,7 +133,7 @@ func mountLoop(ctx context.Context, folder string, memory *os.File) (unmount fun
 	defer device.Close()
 	//nolint:gosec // our own folder
 	cleaner := exec.CommandContext(context.WithoutCancel(ctx), "sh", "-c", cleanUp, "sh", folder)
-	// In its own process group, it does not receive the Ctrl-C that is meant for the test.
+	// In its own process group, the cleaner does not receive the Ctrl-C that is meant for the test.
 	cleaner.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	input, err := cleaner.StdinPipe()
 	if err != nil {

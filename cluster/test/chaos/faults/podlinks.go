@@ -43,7 +43,7 @@ func (s Cluster) BlockPods(i int) Fault {
 	})
 }
 
-// Impostor lets a handler answer at the address of a node's signer, with that node's certificate.
+// Impostor makes a handler answer at the address of a node's signer, with that node's certificate.
 // It needs [Cluster.RelaySigners].
 func (s Cluster) Impostor(name string, i int, answer http.Handler) Fault {
 	return New(name, func(context.Context) (func(context.Context) error, error) {

@@ -9,14 +9,14 @@ import (
 
 const endTime = 10 * time.Second
 
-// Kill kills a node (SIGKILL). It is healed by a restart.
+// Kill kills a node (SIGKILL). The fault is healed by a restart.
 func (s Cluster) Kill(i int) Fault {
 	return New("kill "+NodeName(i), func(ctx context.Context) (func(context.Context) error, error) {
 		return s.start(i), s.kill(ctx, i)
 	})
 }
 
-// Pause pauses a node (SIGSTOP). It is healed by SIGCONT.
+// Pause pauses a node (SIGSTOP). The fault is healed by SIGCONT.
 func (s Cluster) Pause(i int) Fault {
 	return New("pause "+NodeName(i), func(context.Context) (func(context.Context) error, error) {
 		heal := func(context.Context) error { return s.Nodes.Signal(i, syscall.SIGCONT) }
@@ -24,7 +24,7 @@ func (s Cluster) Pause(i int) Fault {
 	})
 }
 
-// kill waits for the end of the process.
+// kill sends SIGKILL and waits until the process has ended.
 func (s Cluster) kill(ctx context.Context, i int) error {
 	if err := s.Nodes.Signal(i, syscall.SIGKILL); err != nil {
 		return err

@@ -9,10 +9,12 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// Linearizable checks with Porcupine that the operations have a sequential order, with each one
-// between its begin and end, or, if its outcome is unknown, at any time after its begin or never.
-// It returns the violations, and then also writes an HTML visualization to the file picture, unless
-// that is empty. decided is false if it reached the limit.
+// Linearizable checks with Porcupine that the operations have a sequential order in which each
+// operation takes effect between its begin and its end. An operation with an unknown outcome may
+// take effect at any time after its begin, or never.
+//
+// Linearizable returns the violations. If there are any, it also writes an HTML visualization to
+// the path picture, unless the path is empty. decided is false if the check reached the time limit.
 func Linearizable(ops []Op, limit time.Duration, picture string) (found []string, decided bool) {
 	all := operations(ops)
 	result, info := porcupine.CheckOperationsVerbose(model, all, limit)
@@ -65,8 +67,8 @@ func nonLinearizablePods(all []porcupine.Operation) (found []string) {
 	return found
 }
 
-// endedBy returns the operations that ended up to the given one, and those in progress at that
-// time.
+// endedBy returns the operations up to the one at the given position, and the writes that were in
+// progress when that operation ended.
 func endedBy(part []porcupine.Operation, at int) []porcupine.Operation {
 	var some []porcupine.Operation
 	until := part[min(at, len(part)-1)].Return
@@ -89,7 +91,8 @@ func endedBy(part []porcupine.Operation, at int) []porcupine.Operation {
 	return some
 }
 
-// operations omits those that the model cannot check. Ops are sorted by their ends.
+// operations converts ops for Porcupine, and omits those that the model cannot check. The ops must
+// be sorted by their ends.
 func operations(ops []Op) []porcupine.Operation {
 	var all []porcupine.Operation
 	others := 1 + len(ops)

@@ -8,30 +8,31 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// phase of a pod's allocation.
+// phase is the state of a pod's allocation.
 type phase uint8
 
 const (
 	nothing phase = iota
 	held
 	quarantined
-	proven // quarantined with proof: can end at any time
+	proven // quarantined with proof of termination, so it can end at any time
 )
 
 // podState is the model's state of one pod name. It must be comparable.
 type podState struct {
 	phase phase
 	uid   string
-	// fence of the allocation, or its minimum before it was observed. Without an allocation it is
-	// the last one.
+	// fence is the allocation's fencing token if exact is true, and otherwise a lower bound, until
+	// the token is observed. Without an allocation, fence is the token of the last allocation.
 	fence int64
 	exact bool
 	keys  string // separated by spaces
-	// waiting are the sorted UIDs that can have a request. It can be fulfilled at any time, which
-	// later reads show.
+	// waiting has the sorted UIDs that may have a pending request. Such a request can be fulfilled
+	// at any time; only later reads show that.
 	waiting string
-	// askedAgain is the last UID that asked while it could be waiting. Its earlier request may have
-	// been fulfilled unobserved, so that the later one waits for more keys.
+	// askedAgain is the last UID that sent a request while its earlier request may have been
+	// pending. The earlier request may have been fulfilled unobserved, so that the later request
+	// waits for more keys.
 	askedAgain string
 }
 
@@ -98,8 +99,8 @@ func (n podState) allocate(o Op) (podState, bool) {
 	return n.removeWaiting(o.UID), ok
 }
 
-// observe checks an observed allocation. Unobserved changes since the last one can be the end of a
-// quarantine with proof, and the fulfillment of a request.
+// observe checks an observed allocation. Two things can have happened unobserved since the last
+// observation: a quarantine with proof has ended, and a request was fulfilled.
 func (n podState) observe(h *Holding) (podState, bool) {
 	if h == nil {
 		ok := n.phase == nothing || n.phase == proven
@@ -119,7 +120,7 @@ func (n podState) observe(h *Holding) (podState, bool) {
 	}
 	switch n.phase {
 	case nothing, proven: // no previous holder can sign any more
-	case held, quarantined: // it can have more keys, or hold them again
+	case held, quarantined: // the same pod can get more keys, or get its keys back
 		if n.uid != h.UID || !strings.HasPrefix(keys, n.keys) {
 			return n, false
 		}

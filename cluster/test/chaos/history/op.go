@@ -1,8 +1,8 @@
 // Package history records the operations of clients during faults, and checks whether a correct
 // cluster could have responded this way.
 //
-// Each operation has a begin and an end on one monotonic clock. One with an unknown outcome can
-// take effect at any time after its begin, even long after its end, or never.
+// Each operation has a begin and an end on one monotonic clock. An operation with an unknown
+// outcome can take effect at any time after its begin, even long after its end, or never.
 package history
 
 import (
@@ -53,15 +53,15 @@ type Op struct {
 	Client int    `json:"client"`
 	Kind   Kind   `json:"kind"`
 	Pod    string `json:"pod"`
-	// UID of the pod that requests or releases keys.
+	// UID identifies the pod that requests or releases keys.
 	UID string `json:"uid,omitempty"`
-	// Fence of the allocation to release; 0 withdraws a request.
+	// Fence is the fencing token of the allocation to release; 0 withdraws a request.
 	Fence int64 `json:"fence,omitempty"`
 	// Confirmed is an operator confirmation that the pod has stopped.
 	Confirmed bool `json:"confirmed,omitempty"`
 
 	Outcome Outcome `json:"outcome"`
-	// Why it was rejected (the problem type), or has an unknown outcome.
+	// Why is the problem type of a rejection, or the reason for an unknown outcome.
 	Why string `json:"why,omitempty"`
 	// Held is the allocation in the response, nil without one.
 	Held *Holding `json:"held,omitempty"`
@@ -69,7 +69,8 @@ type Op struct {
 	Waiting string `json:"waiting,omitempty"`
 	// Index is the applied index in the response to a read.
 	Index uint64 `json:"index,omitempty"`
-	// Node that responded, from 0, and its PID, 0 if the process ended meanwhile.
+	// Node is the node that responded, from 0. PID is its process, or 0 if the process ended during
+	// the request.
 	Node int `json:"node"`
 	PID  int `json:"pid,omitempty"`
 	// Begin is before the request, End after the response or timeout.

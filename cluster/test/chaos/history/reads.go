@@ -147,8 +147,8 @@ func nothingFromTheFuture(ops []Op) (found []string) {
 	return found
 }
 
-// highestRead finds the read with the highest index that had ended at a given time. Operations and
-// times must be sorted by begin.
+// highestRead finds the read with the highest index that had ended at a given time. The caller must
+// add operations, and ask for times, in the order of the operations' begins.
 type highestRead[K comparable] struct {
 	pending map[K][]Op // not ended at the last given time
 	best    map[K]Op

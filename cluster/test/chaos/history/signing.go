@@ -71,7 +71,7 @@ func (s *Signing) End(uid string, now time.Duration) {
 
 func (g signer) until(now time.Duration) Period { return Period{g.pod, g.uid, g.since, now} }
 
-// Periods returns when pods could sign with the key until now.
+// Periods returns the periods, up to now, in which pods could sign with the key.
 func (s *Signing) Periods(key string, now time.Duration) []Period {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -70,7 +70,7 @@ func (l *Ledger) RepeatedDeposits() (found []string) {
 	return found
 }
 
-// Forgotten returns a violation for each deposit whose key is not among these.
+// Forgotten returns a violation for each deposit whose key is not among the given keys.
 func (l *Ledger) Forgotten(keys []wire.Key) (found []string) {
 	for _, e := range l.deposits {
 		if !slices.ContainsFunc(keys, func(k wire.Key) bool { return k.Pubkey == e.pubkey }) {
@@ -84,7 +84,8 @@ func (a *audit) addViolation(format string, args ...any) {
 	a.found = append(a.found, fmt.Sprintf(format, args...))
 }
 
-// auditEvents checks that each public key has one correct DepositEvent of a logged attempt.
+// auditEvents checks that each public key has one correct DepositEvent, which comes from a logged
+// attempt: a transaction that the cluster recorded before sending it.
 func (a *audit) auditEvents() {
 	a.found = append(a.found, a.ledger.RepeatedDeposits()...)
 	for _, e := range a.ledger.deposits {

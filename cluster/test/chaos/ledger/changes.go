@@ -12,11 +12,12 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// maxRequestWei is the most that a request may pay its contract.
+// maxRequestWei is the most that a withdrawal, exit or consolidation request may pay as its fee.
 const maxRequestWei = params.Ether / 100
 
 // auditChanges checks that the chain executed each final stake change once and as it was asked for,
-// and no other. It leaves only the events of first deposits in the ledger.
+// and executed no other change. It removes the events of top-ups from the audit's ledger, so that
+// only first deposits remain.
 func (a *audit) auditChanges(changes []wire.StakeChange) {
 	a.changed = map[common.Hash]bool{}
 	a.toppedUp = new(big.Int)
@@ -47,8 +48,8 @@ func (a *audit) auditChanges(changes []wire.StakeChange) {
 	a.ledger = &remaining
 }
 
-// executes compares a transaction with the formats of EIP-7002 and EIP-7251, or with its
-// DepositEvent.
+// executes reports whether a transaction performs the operation. A top-up must have the right
+// DepositEvent, and a request must have the format of EIP-7002 or EIP-7251.
 func (a *audit) executes(p payment, op wire.StakeOperation) bool {
 	contract := params.WithdrawalQueueAddress
 	input := fmt.Sprintf("%s%016x", op.Pubkey, op.AmountGwei)

@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	blockPeriod = "1"  // seconds, the shortest of geth
+	blockPeriod = "1"  // seconds; the shortest that geth allows
 	gethCache   = "64" // megabytes
 	gethTime    = 30 * time.Second
 )
@@ -79,9 +79,10 @@ func ChainOf(nodes *local.Nodes) local.ClusterChain {
 	}
 }
 
-// Flags make validators compounding and the funding account their owner, so that it can make every
-// stake change. They allow payments for every pool, so that only the state machine keeps them from
-// the external one.
+// Flags returns the nodes' flags for deposits. They make validators compounding, with the funding
+// account as withdrawal address, so that the account can make every stake change. They also allow
+// payments for every pool, so that only the state machine prevents the cluster from paying for the
+// external pool.
 func Flags(nodes *local.Nodes) []string {
 	flags := []string{"--compounding", "--withdrawal-address", nodes.FundedAddress().Hex()}
 	for _, name := range slices.Sorted(maps.Keys(Pools())) {
@@ -90,7 +91,7 @@ func Flags(nodes *local.Nodes) []string {
 	return flags
 }
 
-// withdrawals returns the withdrawal credentials of the pool default.
+// withdrawals returns the withdrawal credentials of the pool "default".
 func (l *Ledger) withdrawals() string {
 	return "0x020000000000000000000000" + common.Bytes2Hex(l.account[:])
 }

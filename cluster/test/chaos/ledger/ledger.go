@@ -1,5 +1,5 @@
-// Package ledger reads all blocks of a geth with the real deposit contract, and compares them with
-// the state of the nodes.
+// Package ledger reads all blocks of a geth chain with the real deposit contract, and compares them
+// with the state of the nodes.
 package ledger
 
 import (
@@ -32,12 +32,12 @@ type Ledger struct {
 	// latest and pending are the account's next nonce without and with geth's pool.
 	latest, pending uint64
 	payments        []payment // of the account, in order
-	// deposits and stake are without those of the other payer, who has sent othersGwei and may have
-	// more in geth's pool.
+	// deposits and stake exclude the deposits of the other payer, the account that [Pay] uses. That
+	// payer has deposited othersGwei, and payerBusy means that it has more in geth's pool.
 	deposits   []depositEvent
 	othersGwei uint64
 	payerBusy  bool
-	othersKeys []string          // for which the other payer has made a deposit
+	othersKeys []string          // keys for which the other payer has deposited
 	owners     map[string]string // credentials of the first valid deposit, by public key
 }
 
@@ -53,7 +53,7 @@ type payment struct {
 	failed   bool
 }
 
-// depositEvent is a DepositEvent.
+// depositEvent is a DepositEvent log of the deposit contract.
 type depositEvent struct {
 	pubkey, credentials string // hex with 0x
 	gwei                uint64
@@ -81,7 +81,8 @@ func Open(ctx context.Context, chain *ethclient.Client, account common.Address) 
 	}, nil
 }
 
-// Read goes on to the head. What it returns is not changed later.
+// Read reads all new blocks up to the head. It returns a copy of the ledger, which later calls do
+// not change.
 func (r *Reader) Read(ctx context.Context) (*Ledger, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -21,8 +21,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// The pools of the test. Each has a withdrawal address of its own, so the chain says whose a key
-// is.
+// These are the pools of the test. Each has a withdrawal address of its own, so the chain shows
+// which pool a key belongs to.
 const (
 	Default   = "default"
 	Limited   = "limited"
@@ -61,14 +61,15 @@ func (l *Ledger) poolWith(credentials string) string {
 	return ""
 }
 
-// PoolOf returns the pool whose credentials the key's first valid deposit has, "" if they are
-// another party's.
+// PoolOf returns the pool that matches the withdrawal credentials of the key's first valid deposit,
+// or "" if the credentials are another party's. paid is false if the key has no valid deposit.
 func (l *Ledger) PoolOf(pubkey string) (pool string, paid bool) {
 	credentials, paid := l.owners[pubkey]
 	return l.poolWith(credentials), paid
 }
 
-// noteOwner follows the beacon chain, which ignores a first deposit with an invalid signature.
+// noteOwner records the credentials of a key's first valid deposit. Like the beacon chain, it
+// ignores a first deposit with an invalid signature.
 func (l *Ledger) noteOwner(event []byte, gwei uint64) {
 	d := validator.DepositData{
 		PublicKey: validator.PublicKey(event[:48]), Credentials: validator.Credentials(event[48:80]), AmountGwei: gwei,
@@ -79,14 +80,15 @@ func (l *Ledger) noteOwner(event []byte, gwei uint64) {
 	}
 }
 
-// LostByOtherPayer returns the keys for which the other payer has made a deposit, and nobody a
-// valid one.
+// LostByOtherPayer returns the keys for which the other payer has made a deposit, but which have no
+// valid deposit.
 func (l *Ledger) LostByOtherPayer() []string {
 	return slices.DeleteFunc(slices.Clone(l.othersKeys), func(pubkey string) bool { return l.owners[pubkey] != "" })
 }
 
-// Overpaid returns the payments of the funding account for offered keys, for a second stake of a
-// key, and beyond the limit of a pool. No later block undoes them.
+// Overpaid returns the payments that the funding account must never make: for an offered key (whose
+// deposit data was handed out for another payer), for a second stake of a key, and beyond the limit
+// of a pool. No later block undoes them.
 func (l *Ledger) Overpaid(offered []string) (found []string) {
 	keys := map[string]map[string]bool{}
 	for _, e := range l.deposits {
@@ -152,8 +154,8 @@ func payerKey() *ecdsa.PrivateKey {
 
 func payerAddress() common.Address { return crypto.PubkeyToAddress(payerKey().PublicKey) }
 
-// Pay sends a deposit from another account than the funding account. The transaction may be sent
-// although it fails.
+// Pay sends a deposit from the other payer's account, not from the funding account. The transaction
+// may have been sent even if Pay returns an error.
 func Pay(ctx context.Context, client *ethclient.Client, d validator.DepositData) error {
 	data, wei, err := chain.DepositCall(d)
 	if err != nil {

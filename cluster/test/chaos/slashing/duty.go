@@ -26,7 +26,8 @@ func (d duty) String() string {
 	return fmt.Sprintf("attestation of slot %d, epochs %d to %d (%x)", d.slot, d.source, d.target, d.root[:4])
 }
 
-// conflict says why a validator is slashed that signed both, or returns an empty text.
+// conflict returns why a validator that signed both duties would be slashed, or "" if they do not
+// conflict.
 func (d duty) conflict(other duty) string {
 	switch {
 	case d.block != other.block || d.root == other.root:
@@ -51,7 +52,8 @@ type epoch struct {
 
 var errNoDuty = errors.New("neither a block nor an attestation")
 
-// read reads slots and epochs on its own, because the signer could read others than it signs.
+// read parses the slots and epochs of a request without the signer's code, because a faulty signer
+// could check other values than the ones that it signs.
 func read(body []byte) (d duty, err error) {
 	var request struct {
 		Attestation *struct {

@@ -1,6 +1,6 @@
 // Package slashing checks the signatures that simulated validators received from the remote signer.
-// It knows only what they can know: public keys, messages, signatures, and when they had which
-// keys.
+// It knows only what the validators can know: public keys, messages, signatures, and when they had
+// which keys.
 package slashing
 
 import (
@@ -21,16 +21,16 @@ type Signature struct {
 	Pubkey string
 	// Message is the body of the request.
 	Message []byte
-	// Value is in hexadecimal digits.
+	// Value is the signature in hexadecimal.
 	Value    string
 	Pod, UID string
-	Node     int // that answered, from 0
+	Node     int // the node that answered, from 0
 	// Begin is before the request, End after the response.
 	Begin, End time.Duration
 
 	duty   duty
-	first  time.Duration // request for this signature, by any pod
-	repeat bool          // of an earlier signature
+	first  time.Duration // when any pod first requested this signature
+	repeat bool          // the same signature was received before
 }
 
 func (s *Signature) String() string {
@@ -42,12 +42,12 @@ func (s *Signature) String() string {
 		s.duty, s.Pod, brief(s.UID), by, s.Begin.Round(time.Millisecond), s.End.Round(time.Millisecond))
 }
 
-// Signatures are all that were received. They are safe for concurrent use.
+// Signatures collects all received signatures. It is safe for concurrent use.
 type Signatures struct {
 	mu    sync.Mutex
 	asked map[signingRequest]time.Duration
 	byKey map[string][]*Signature
-	// unread are signatures for other messages than blocks and attestations.
+	// unread describes the signatures of messages that are neither blocks nor attestations.
 	unread []string
 }
 
@@ -90,7 +90,7 @@ func (s *Signatures) LastSlot(pubkey string) (slot int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, g := range s.byKey[pubkey] {
-		slot = max(slot, int64(g.duty.slot)) //nolint:gosec // the present one at most
+		slot = max(slot, int64(g.duty.slot)) //nolint:gosec // near the current slot at most
 	}
 	return slot
 }
@@ -133,8 +133,8 @@ func (s *Signatures) Invalid() []string {
 	return found
 }
 
-// Foreign returns signatures that a pod received while another one had the key. A repeat of an
-// earlier request is allowed: its decision can be older.
+// Foreign returns signatures that a pod received while another pod held the key. A repeat of an
+// earlier request is allowed, because the cluster may have decided on it before the key moved.
 func (s *Signatures) Foreign(periods func(pubkey string) []history.Period) (found []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -154,8 +154,8 @@ func (s *Signatures) Foreign(periods func(pubkey string) []history.Period) (foun
 	return found
 }
 
-// Forbidden returns the signatures for which why has a reason. It gets the time at which any pod
-// first asked for the message.
+// Forbidden returns the signatures for which the function why returns a reason. That function also
+// receives the time at which any pod first asked for the message.
 func (s *Signatures) Forbidden(why func(g *Signature, first time.Duration) string) (found []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
