@@ -14,8 +14,8 @@ import (
 // This file checks for false alarms: attention items (the alerts of /v1/overview) that blame a
 // member for a problem that it does not have.
 
-// alarmEcho is how long an attention item may outlast its cause.
-const alarmEcho = 30 * time.Second
+// alarmGrace is how long an attention item may outlast its cause.
+const alarmGrace = 30 * time.Second
 
 // alarmCauses maps each attention item that names a cause to the faults that justify the item. A
 // node that is only stopped or restarted must raise none of these items. A node that is starved of
@@ -40,7 +40,7 @@ type alarm struct {
 
 // watchAlarms asks the nodes in turn for their attention items, until the context ends.
 func (s *testCluster) watchAlarms(ctx context.Context) {
-	for turn := 0; sleep.For(ctx, glanceTime) == nil; turn++ {
+	for turn := 0; sleep.For(ctx, quickCheckGap) == nil; turn++ {
 		var overview wire.Overview
 		if s.ask(ctx, s.Nodes.APIs()[turn%s.count], "/v1/overview", nil, &overview) == nil {
 			s.duties.addAlarms(overview.Attention, time.Now())
@@ -62,11 +62,11 @@ func (r *dutyRecord) addAlarms(list wire.Attention, at time.Time) {
 // falseAlarms returns the alarms that neither a fault nor a busy machine explains.
 func (r *dutyRecord) falseAlarms() (found []string) {
 	for _, a := range r.alarms {
-		before := span{a.at.Add(-alarmEcho), a.at}
+		before := span{a.at.Add(-alarmGrace), a.at}
 		caused := slices.ContainsFunc(r.impairments, func(i impairment) bool {
 			return i.overlap(before) >= 0 && alarmCauses[a.Code](i.kind)
 		})
-		busy := r.stalls.stalledIn(before) >= alarmEcho*busyPercent/100
+		busy := r.stalls.stalledIn(before) >= alarmGrace*busyPercent/100
 		if !caused && !busy {
 			found = append(found, fmt.Sprintf("false alarm %s at %s: %s",
 				a.Code, a.at.UTC().Format(clockFormat), a.Title))

@@ -150,8 +150,8 @@ func (a apiClient) state(ctx context.Context, api string) (nodeState, error) {
 	return state, nil
 }
 
-// applied reads the index of the last log entry that a node applied.
-func (a apiClient) applied(ctx context.Context, api string) (uint64, error) {
+// appliedIndex reads the index of the last log entry that a node applied.
+func (a apiClient) appliedIndex(ctx context.Context, api string) (uint64, error) {
 	var assignments wire.Assignments
 	if err := a.ask(ctx, api, "/assignments", staleQuery(""), &assignments); err != nil {
 		return 0, err
@@ -159,9 +159,9 @@ func (a apiClient) applied(ctx context.Context, api string) (uint64, error) {
 	return uint64(assignments.AppliedIndex), nil //nolint:gosec // never negative
 }
 
-// compared reads the last log index at which a node, as leader, confirmed that the members have the
-// same running hash.
-func (a apiClient) compared(ctx context.Context, api string) (uint64, error) {
+// comparedIndex reads the last log index at which a node, as leader, confirmed that the members
+// have the same running hash.
+func (a apiClient) comparedIndex(ctx context.Context, api string) (uint64, error) {
 	metrics, err := a.exchange(ctx, http.MethodGet, api+"/metrics", nil)
 	if err != nil {
 		return 0, err

@@ -58,7 +58,7 @@ func (p program) audit(
 	}
 	found := slices.Concat(w.auditClients(), ofNodes, s.loggedErrors())
 	if len(found) > 0 || s.referee.hasDoubts() {
-		err = errors.Join(err, dump(w, s.dir))
+		err = errors.Join(err, writeHistory(w, s.dir))
 	}
 	return found, err
 }
@@ -93,7 +93,7 @@ func (s *testCluster) auditNodes(
 	w *workload,
 	patience time.Duration,
 ) ([]string, error) {
-	worked, err := s.appliedByAll(ctx)
+	lastChange, err := s.appliedByAll(ctx)
 	if err != nil {
 		return append(w.poolViolations(ctx), s.referee.blame(err)...), nil
 	}
@@ -115,8 +115,8 @@ func (s *testCluster) auditNodes(
 		found = append(found, w.clouds.violations(ctx, &s.referee)...)
 		w.clouds.close()
 	}
-	worked-- // the last entry can be a checkpoint, which confirms only earlier entries
-	s.awaitComparison(ctx, worked, min(patience, compareTime))
+	lastChange-- // the last entry can be a checkpoint, which confirms only earlier entries
+	s.awaitComparison(ctx, lastChange, min(patience, compareTime))
 	applied, err := s.appliedByAll(ctx)
 	if err != nil {
 		return append(found, s.referee.blame(err)...), nil
@@ -132,9 +132,9 @@ func (s *testCluster) auditNodes(
 	fmt.Fprintf(out,
 		"chaos: %d log entries applied again; %d commands arrived in a later leadership session\n",
 		applied, replayed.late)
-	if replayed.confirmed < worked {
+	if replayed.confirmed < lastChange {
 		late := fmt.Sprintf("the members were last compared at entry %d instead of %d or later",
-			replayed.confirmed, worked)
+			replayed.confirmed, lastChange)
 		found = append(found, s.referee.blameDelay(late)...)
 	}
 	if settled {
@@ -150,9 +150,9 @@ func (s *testCluster) awaitComparison(ctx context.Context, index uint64, limit t
 	var confirmedBy uint64
 	_ = await.For(ctx, limit, errUnsettled, func() bool {
 		for _, api := range s.Nodes.APIs() {
-			compared, err := s.compared(ctx, api)
+			compared, err := s.comparedIndex(ctx, api)
 			if confirmedBy == 0 && err == nil && compared >= index {
-				confirmedBy, _ = s.applied(ctx, api)
+				confirmedBy, _ = s.appliedIndex(ctx, api)
 			}
 		}
 		applied, err := s.appliedByAll(ctx)
@@ -160,7 +160,7 @@ func (s *testCluster) awaitComparison(ctx context.Context, index uint64, limit t
 	})
 }
 
-func dump(w *workload, dir string) error {
+func writeHistory(w *workload, dir string) error {
 	file, err := os.Create(filepath.Join(dir, "history.jsonl"))
 	if err != nil {
 		return err

@@ -20,9 +20,9 @@ import (
 // callTime limits a request, because a paused node does not answer. Most requests have the limit
 // shortTime instead, so that not all clients wait for a paused node.
 const (
-	callTime  = 3 * time.Second
-	shortTime = 700 * time.Millisecond
-	longEach  = 4 // one request in four has the limit callTime
+	callTime      = 3 * time.Second
+	shortTime     = 700 * time.Millisecond
+	longCallEvery = 4 // one request in four has the limit callTime
 )
 
 // caller sends requests and records them in the history. Unlike package client, it does not retry,
@@ -71,7 +71,7 @@ func (c *caller) send(ctx context.Context, node int, method, path string, query 
 	}
 	limit := shortTime
 	c.calls++
-	if c.calls%longEach == 0 {
+	if c.calls%longCallEvery == 0 {
 		limit = callTime
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)

@@ -57,7 +57,7 @@ func runPhase(t *testing.T, phase string) {
 		seed:       1,
 		gap:        2 * time.Second,
 		think:      50 * time.Millisecond,
-		keep:       filepath.Join(t.TempDir(), "chaos"),
+		dir:        filepath.Join(t.TempDir(), "chaos"),
 		disks:      mayMount(),
 		noLoops:    faults.CheckLoopDisks(),
 		phase:      phase,
@@ -71,7 +71,7 @@ func runPhase(t *testing.T, phase string) {
 		p.seed, err = strconv.ParseUint(text, 10, 64)
 		require.NoError(t, err, "CHAOS_SEED")
 	}
-	dir := p.keep
+	dir := p.dir
 	if phase == phaseRestores {
 		p.duration /= restoreShare
 	}
@@ -82,7 +82,7 @@ func runPhase(t *testing.T, phase string) {
 	err = p.run(t.Context(), &out)
 	for attempt := 1; attempt < attempts && errors.Is(err, errDoubts); attempt++ {
 		t.Logf("attempt %d of %d could not judge: %v", attempt, attempts, err)
-		require.NoError(t, os.RemoveAll(p.keep))
+		require.NoError(t, os.RemoveAll(p.dir))
 		out.Reset()
 		err = p.run(t.Context(), &out)
 	}

@@ -21,13 +21,13 @@ import (
 )
 
 const (
-	project   = "chaos"
-	provider  = "acme"
-	home      = "here"
-	cloudUser = "dev"
+	project     = "chaos"
+	provider    = "acme"
+	clusterName = "here"
+	cloudUser   = "dev"
 	// cloudTime limits one operation on a logical cloud during faults.
-	cloudTime = 40 * time.Second
-	builders  = 2
+	cloudTime    = 40 * time.Second
+	cloudClients = 2
 )
 
 // clouds are clients that create, use and terminate logical clouds.
@@ -35,10 +35,10 @@ type clouds struct {
 	kubeconfig []byte // of a Kubernetes admin
 	client     *client.Client
 
-	mu         sync.Mutex
-	given      int
-	identities map[int64]identity // by generation
-	found      []string
+	mu          sync.Mutex
+	kubeconfigs int
+	identities  map[int64]identity // by generation
+	found       []string
 }
 
 // identity is the user that a kubeconfig logs in as. It must not change within one generation of a
@@ -58,7 +58,7 @@ func newClouds(ctx context.Context, s *testCluster) (*clouds, error) {
 		_, err = c.client.Projects().Create(ctx, wire.Project{Metadata: named(project)})
 	}
 	if err == nil {
-		_, err = c.client.KubernetesClusters(provider).Register(ctx, named(home), c.kubeconfig)
+		_, err = c.client.KubernetesClusters(provider).Register(ctx, named(clusterName), c.kubeconfig)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("prepare clouds: %w", err)
@@ -93,7 +93,7 @@ func (c *clouds) createResources(ctx context.Context, name string) {
 		Metadata: named(name), Spec: wire.LogicalCloudSpec{Namespace: name, User: wire.CloudUser{UserName: cloudUser}},
 	})
 	_, _ = c.client.References(project, name).Create(ctx, wire.ClusterReference{
-		Metadata: named(home), Spec: wire.ClusterReferenceSpec{ClusterProvider: provider, Cluster: home},
+		Metadata: named(clusterName), Spec: wire.ClusterReferenceSpec{ClusterProvider: provider, Cluster: clusterName},
 	})
 	_, _ = c.client.Permissions(project, name).Create(ctx, wire.UserPermission{
 		Metadata: named("pods"), Spec: wire.UserPermissionSpec{
@@ -129,7 +129,7 @@ func (c *clouds) use(ctx context.Context, name string) {
 		return
 	}
 	text, err := c.client.AwaitKubeconfig(ctx,
-		client.KubeconfigOptions{Project: project, Cloud: name, Reference: home, Hold: time.Second},
+		client.KubeconfigOptions{Project: project, Cloud: name, Reference: clusterName, Hold: time.Second},
 		nil)
 	if err != nil {
 		return
@@ -170,7 +170,7 @@ func (c *clouds) checkKubeconfig(
 ) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.given++
+	c.kubeconfigs++
 	wrong := func(format string, args ...any) {
 		c.found = append(c.found,
 			fmt.Sprintf("kubeconfig of %s, generation %d: ", name, status.Generation)+fmt.Sprintf(format, args...))

@@ -23,8 +23,8 @@ import (
 const (
 	// answerTime limits how long a pod waits for its keys, including the duration of the fault.
 	answerTime = 120 * time.Second
-	// hitTime limits the wait until a deposit reaches a point: a few blocks.
-	hitTime = 60 * time.Second
+	// reachPointTime limits the wait until a deposit reaches a point: a few blocks.
+	reachPointTime = 60 * time.Second
 	// electionTime limits the election of a new leader. It is below 20 s, after which a node that
 	// is held at a point would exit.
 	electionTime = 15 * time.Second
@@ -140,7 +140,7 @@ func (s *testCluster) holdLeader(ctx, limited context.Context, c crash, d *depos
 		return 0, err
 	}
 	d.request(limited, c.keysBefore...)
-	member, ok, err := s.awaitHeld(ctx, c.point, hitTime)
+	member, ok, err := s.awaitHeld(ctx, c.point, reachPointTime)
 	if err == nil && !ok {
 		err = errPointNotReached
 	}

@@ -19,11 +19,11 @@ import (
 const (
 	// dutyWindow is how long the signer proxy waits for a signature.
 	dutyWindow = 2500 * time.Millisecond
-	// The machine counts as stalled if its delays add up to stallLimit. Delays within stallEcho
+	// The machine counts as stalled if its delays add up to stallLimit. Delays within stallLookback
 	// before a duty count too, because they may have triggered an election, and because a node that
 	// has stalled lengthens its timeouts for that time.
-	stallLimit = 300 * time.Millisecond
-	stallEcho  = 2 * time.Second
+	stallLimit    = 300 * time.Millisecond
+	stallLookback = 2 * time.Second
 	// A run must judge at least one in leastJudged of its duties.
 	leastJudged = 4
 	// At most one duty in mostExcused may be missed while the machine stalls. Otherwise a busy
@@ -185,7 +185,7 @@ func (r *dutyRecord) judgeDuty(d dutyRequest, v *dutyVerdict) {
 		return
 	}
 	if d.err != nil || d.took > dutyWindow {
-		stalled := r.stalls.stalledIn(span{d.began.Add(-stallEcho), window.until})
+		stalled := r.stalls.stalledIn(span{d.began.Add(-stallLookback), window.until})
 		if stalled >= stallLimit && !d.refused() {
 			v.excused = append(v.excused, d.describe(active, stalled))
 			return

@@ -30,11 +30,11 @@ type injector struct {
 	seen    *observations
 	out     io.Writer
 	began   time.Time
-	onDone  sync.WaitGroup
+	running sync.WaitGroup
 
 	mu       sync.Mutex
 	busy     map[int]bool // members whose process has a fault
-	lost     bool         // a member without its disk is not a voter again yet
+	diskLost bool         // a member without its disk is not a voter again yet
 	injected int
 	skipped  int
 	failed   []string
@@ -48,62 +48,62 @@ type injectedFault struct {
 }
 
 func newInjector(s *testCluster, seen *observations, out io.Writer) *injector {
-	t := &injector{cluster: s, seen: seen, out: out, began: time.Now(), busy: map[int]bool{}}
-	s.reserve = t.reserve
-	s.unreserve = t.unreserve
-	return t
+	inj := &injector{cluster: s, seen: seen, out: out, began: time.Now(), busy: map[int]bool{}}
+	s.reserve = inj.reserve
+	s.unreserve = inj.unreserve
+	return inj
 }
 
 // reserve reserves a member for a fault that picks its target only while it runs. It returns false
 // if the member has another fault.
-func (t *injector) reserve(member int) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.busy[member] {
+func (inj *injector) reserve(member int) bool {
+	inj.mu.Lock()
+	defer inj.mu.Unlock()
+	if inj.busy[member] {
 		return false
 	}
-	t.busy[member] = true
+	inj.busy[member] = true
 	return true
 }
 
-func (t *injector) unreserve(member int) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	delete(t.busy, member)
+func (inj *injector) unreserve(member int) {
+	inj.mu.Lock()
+	defer inj.mu.Unlock()
+	delete(inj.busy, member)
 }
 
 // execute executes the plan and returns when all faults are healed. If the context ends, it heals
 // them early.
-func (t *injector) execute(ctx context.Context, plan []plannedFault) {
+func (inj *injector) execute(ctx context.Context, plan []plannedFault) {
 	began := time.Now()
 	for _, s := range plan {
 		if sleep.For(ctx, time.Until(began.Add(s.at))) != nil {
 			break
 		}
-		t.onDone.Go(func() { t.inject(ctx, s) })
+		inj.running.Go(func() { inj.inject(ctx, s) })
 	}
-	t.onDone.Wait()
+	inj.running.Wait()
 }
 
-func (t *injector) log(format string, args ...any) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	fmt.Fprintf(t.out, "%s %7.3f  %s\n",
-		time.Now().UTC().Format(clockFormat), time.Since(t.began).Seconds(), fmt.Sprintf(format, args...))
+func (inj *injector) log(format string, args ...any) {
+	inj.mu.Lock()
+	defer inj.mu.Unlock()
+	fmt.Fprintf(inj.out, "%s %7.3f  %s\n",
+		time.Now().UTC().Format(clockFormat), time.Since(inj.began).Seconds(), fmt.Sprintf(format, args...))
 }
 
-func (t *injector) inject(ctx context.Context, s plannedFault) {
-	member, ok := t.claim(s)
+func (inj *injector) inject(ctx context.Context, s plannedFault) {
+	member, ok := inj.claim(s)
 	if !ok {
-		t.log("#%d %s: skipped, the members have other faults", s.number, s.kind.name)
+		inj.log("#%d %s: skipped, the members have other faults", s.number, s.kind.name)
 		return
 	}
-	fault := s.kind.make(t.cluster, member, rand.New(rand.NewPCG(s.seed, 0))) //nolint:gosec // not a secret
+	fault := s.kind.make(inj.cluster, member, rand.New(rand.NewPCG(s.seed, 0))) //nolint:gosec // not a secret
 	began := time.Now()
-	t.injectAndHeal(ctx, s, member, fault)
-	if record := t.cluster.duties; record != nil {
-		members := s.kind.members(member, t.cluster.count)
-		t.awaitRecovery(ctx, s, members)
+	inj.injectAndHeal(ctx, s, member, fault)
+	if record := inj.cluster.duties; record != nil {
+		members := s.kind.members(member, inj.cluster.count)
+		inj.awaitRecovery(ctx, s, members)
 		record.addImpairment(impairment{
 			span{began, time.Now()},
 			fmt.Sprintf("#%d %s", s.number, fault.Name()),
@@ -114,32 +114,32 @@ func (t *injector) inject(ctx context.Context, s plannedFault) {
 }
 
 // awaitRecovery waits until the members of a healed fault are healthy again.
-func (t *injector) awaitRecovery(ctx context.Context, s plannedFault, members []int) {
+func (inj *injector) awaitRecovery(ctx context.Context, s plannedFault, members []int) {
 	_ = sleep.For(ctx, max(s.kind.lingers, drainTime))
 	for _, member := range members {
-		err := await.For(ctx, healthTime, errUnhealthy, func() bool { return t.cluster.ready(ctx, member) })
+		err := await.For(ctx, healthTime, errUnhealthy, func() bool { return inj.cluster.ready(ctx, member) })
 		if errors.Is(err, errUnhealthy) {
 			name := faults.NodeName(member)
 			text := fmt.Sprintf("%s is not ready %s after the fault", name, healthTime)
-			t.fail(s, overdueError(text))
+			inj.fail(s, overdueError(text))
 		}
 	}
 }
 
-func (t *injector) injectAndHeal(ctx context.Context, s plannedFault, member int, fault faults.Fault) {
+func (inj *injector) injectAndHeal(ctx context.Context, s plannedFault, member int, fault faults.Fault) {
 	healed := false
 	began := time.Now()
-	leaderKilled := s.kind.name == "kill" && member == int(t.seen.leader.Load())
+	leaderKilled := s.kind.name == "kill" && member == int(inj.seen.leader.Load())
 	defer func() {
-		t.release(s, member, healed)
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		t.done = append(t.done, injectedFault{leaderKilled, began, time.Now()})
+		inj.release(s, member, healed)
+		inj.mu.Lock()
+		defer inj.mu.Unlock()
+		inj.done = append(inj.done, injectedFault{leaderKilled, began, time.Now()})
 	}()
 	if s.duration == 0 { // The fault ends automatically.
-		t.log("#%d %s", s.number, fault.Name())
+		inj.log("#%d %s", s.number, fault.Name())
 	} else {
-		t.log("#%d %s, for %s", s.number, fault.Name(), s.duration.Round(time.Millisecond))
+		inj.log("#%d %s, for %s", s.number, fault.Name(), s.duration.Round(time.Millisecond))
 	}
 	// The end of ctx must not interrupt a fault.
 	whole := context.WithoutCancel(ctx)
@@ -147,7 +147,7 @@ func (t *injector) injectAndHeal(ctx context.Context, s plannedFault, member int
 	heal, err := fault.Inject(injecting)
 	cancel()
 	if err != nil {
-		t.fail(s, err)
+		inj.fail(s, err)
 		return
 	}
 	_ = sleep.For(ctx, s.duration)
@@ -158,86 +158,86 @@ func (t *injector) injectAndHeal(ctx context.Context, s plannedFault, member int
 	healing, cancel := context.WithTimeout(whole, limit)
 	defer cancel()
 	if err := heal(healing); err != nil {
-		t.fail(s, err)
+		inj.fail(s, err)
 		return
 	}
 	healed = true
-	t.log("#%d end of %s", s.number, fault.Name())
+	inj.log("#%d end of %s", s.number, fault.Name())
 }
 
 // fail reports a fault that could not be injected or healed, since the test then proves nothing.
-func (t *injector) fail(s plannedFault, err error) {
-	t.log("FAILED #%d %v", s.number, err)
-	found := t.cluster.referee.blame(fmt.Errorf("a fault could not be injected or healed: #%d %w", s.number, err))
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.failed = append(t.failed, found...)
+func (inj *injector) fail(s plannedFault, err error) {
+	inj.log("FAILED #%d %v", s.number, err)
+	found := inj.cluster.referee.blame(fmt.Errorf("a fault could not be injected or healed: #%d %w", s.number, err))
+	inj.mu.Lock()
+	defer inj.mu.Unlock()
+	inj.failed = append(inj.failed, found...)
 }
 
 // violations must be called after all faults have ended.
-func (t *injector) violations() []string { return t.failed }
+func (inj *injector) violations() []string { return inj.failed }
 
 // claim selects the member for a fault. It returns false if none is available.
-func (t *injector) claim(s plannedFault) (member int, ok bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (inj *injector) claim(s plannedFault) (member int, ok bool) {
+	inj.mu.Lock()
+	defer inj.mu.Unlock()
 	member = s.member
-	if leader := int(t.seen.leader.Load()); s.leader && leader >= 0 {
+	if leader := int(inj.seen.leader.Load()); s.leader && leader >= 0 {
 		member = leader
 	}
 	if s.kind.needsNoProcess() {
-		t.injected++
+		inj.injected++
 		return member, true
 	}
 	// Only one member at a time loses its disk, and a fault of all members needs all of them.
-	losesSecondDisk := s.kind.scope == disk && t.lost
-	needsBusyMember := s.kind.scope == everyone && len(t.busy) > 0
+	losesSecondDisk := s.kind.scope == disk && inj.diskLost
+	needsBusyMember := s.kind.scope == everyone && len(inj.busy) > 0
 	if losesSecondDisk || needsBusyMember {
-		t.skipped++
+		inj.skipped++
 		return 0, false
 	}
 	if s.kind.scope == everyone {
-		for i := range t.cluster.count {
-			t.busy[i] = true
+		for i := range inj.cluster.count {
+			inj.busy[i] = true
 		}
-		t.injected++
+		inj.injected++
 		return member, true
 	}
-	for range t.cluster.count {
-		if !t.busy[member] {
-			t.busy[member] = true
-			t.lost = t.lost || s.kind.scope == disk
-			t.injected++
+	for range inj.cluster.count {
+		if !inj.busy[member] {
+			inj.busy[member] = true
+			inj.diskLost = inj.diskLost || s.kind.scope == disk
+			inj.injected++
 			return member, true
 		}
-		member = (member + 1) % t.cluster.count
+		member = (member + 1) % inj.cluster.count
 	}
-	t.skipped++
+	inj.skipped++
 	return 0, false
 }
 
 // release releases the members of a fault. If a member did not recover from a lost disk, no further
 // disk may be lost, because then a majority might no longer have the data.
-func (t *injector) release(s plannedFault, member int, healed bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (inj *injector) release(s plannedFault, member int, healed bool) {
+	inj.mu.Lock()
+	defer inj.mu.Unlock()
 	switch {
 	case s.kind.needsNoProcess():
 	case s.kind.scope == everyone:
-		clear(t.busy)
+		clear(inj.busy)
 	default:
-		delete(t.busy, member)
+		delete(inj.busy, member)
 		if s.kind.scope == disk {
-			t.lost = !healed
+			inj.diskLost = !healed
 		}
 	}
 }
 
 // hasFault reports whether a member's process has a fault now.
-func (t *injector) hasFault(member int) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.busy[member]
+func (inj *injector) hasFault(member int) bool {
+	inj.mu.Lock()
+	defer inj.mu.Unlock()
+	return inj.busy[member]
 }
 
 var errNotBack = overdueError("the node does not become a voter again")

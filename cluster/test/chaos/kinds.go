@@ -17,12 +17,12 @@ import (
 type scope uint8
 
 const (
-	process  scope = iota // one member
-	disk                  // one member loses its data; only one at a time
-	links                 // connections between members
-	outside               // chain, Kubernetes or an operator's command
-	everyone              // all members
-	place                 // the member that reaches a failpoint
+	process     scope = iota // one member
+	disk                     // one member loses its data; only one at a time
+	links                    // connections between members
+	outside                  // chain, Kubernetes or an operator's command
+	everyone                 // all members
+	atFailpoint              // the member that reaches a failpoint
 )
 
 // faultKind describes one kind of fault that a plan can contain.
@@ -205,12 +205,19 @@ func kinds() []faultKind {
 		{
 			name:     "deposit-step",
 			weight:   14,
-			scope:    place,
+			scope:    atFailpoint,
 			shortest: 500 * ms,
 			longest:  4 * sec,
 			make:     (*testCluster).interruptAtPoint,
 		},
-		{name: "late-proposals", weight: 12, scope: place, shortest: 0, longest: 0, make: (*testCluster).proposeLate},
+		{
+			name:     "late-proposals",
+			weight:   12,
+			scope:    atFailpoint,
+			shortest: 0,
+			longest:  0,
+			make:     (*testCluster).proposeLate,
+		},
 		{
 			name: "expired-certificate", weight: 3, scope: process, shortest: 2 * sec, longest: 8 * sec, leaders: 6,
 			lingers: 2 * sec, make: (*testCluster).expireCertificate,
@@ -218,7 +225,7 @@ func kinds() []faultKind {
 		{
 			name:     "slow-leader",
 			weight:   14,
-			scope:    place,
+			scope:    atFailpoint,
 			shortest: 0,
 			longest:  0,
 			make:     (*testCluster).isolateSlowLeader,
@@ -275,7 +282,7 @@ func dutyKinds() []faultKind {
 			make: (*testCluster).starveAll,
 		})
 	for _, k := range kinds() {
-		if k.scope != place && k.scope != everyone && !k.disks {
+		if k.scope != atFailpoint && k.scope != everyone && !k.disks {
 			k.weight = min(k.weight, 3)
 			if k.scope == disk { // Few other faults fit in while the member joins again.
 				k.weight = 1
@@ -347,7 +354,7 @@ func (p program) describeSkippedFaults() string {
 // needsNoProcess reports whether the fault starts without reserving a member's process, because it
 // needs none or reserves one later.
 func (k faultKind) needsNoProcess() bool {
-	return k.scope == links || k.scope == place || k.scope == outside
+	return k.scope == links || k.scope == atFailpoint || k.scope == outside
 }
 
 // members returns the members that a fault for this member makes unhealthy. A fault of the link

@@ -178,7 +178,7 @@ func replayDifferences(view *fsm.View, state nodeState) (found []string) {
 // appliedByAll returns the last index that all nodes have applied.
 func (s *testCluster) appliedByAll(ctx context.Context) (least uint64, err error) {
 	for i, api := range s.Nodes.APIs() {
-		applied, err := s.applied(ctx, api)
+		applied, err := s.appliedIndex(ctx, api)
 		if err != nil {
 			return 0, fmt.Errorf("%s: %w", faults.NodeName(i), err)
 		}

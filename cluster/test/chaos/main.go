@@ -53,7 +53,7 @@ type program struct {
 	until            *regexp.Regexp
 	gap              time.Duration
 	think            time.Duration
-	keep             string
+	dir              string
 	kubernetes       string
 	disks            bool
 	noLoops          error // why there are no loop devices
@@ -85,7 +85,7 @@ func parse(args []string) (program, error) {
 	f.DurationVar(&p.think, "think", 20*time.Millisecond, "mean time between operations of a client")
 	f.StringVar(&p.kubernetes, "kubernetes", "",
 		"path of scripts/kubernetes, which starts a control plane for logical clouds (default: no logical clouds)")
-	f.StringVar(&p.keep, "dir", "",
+	f.StringVar(&p.dir, "dir", "",
 		"new folder for data, logs and results (default: a temporary one, deleted if there are no violations)")
 	f.BoolVar(&p.crash, "crash", false,
 		"instead of random faults, kill, pause and isolate the leader at each step of a deposit")

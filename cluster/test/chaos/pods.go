@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	patience = 20 * time.Second
+	obtainTime = 20 * time.Second
 	// predecessorTime is how long a pod waits for keys before an operator checks for an earlier
 	// holder.
 	predecessorTime = 2 * time.Second
@@ -96,7 +96,7 @@ func (p *pod) newUID() string {
 // obtain requests keys until they are assigned, and records that the pod signs from then on. It
 // returns nil if that takes too long.
 func (p *pod) obtain(ctx context.Context, uid string, keys int64) *history.Holding {
-	for began := time.Now(); ctx.Err() == nil && time.Since(began) < patience; {
+	for began := time.Now(); ctx.Err() == nil && time.Since(began) < obtainTime; {
 		o := p.allocate(ctx, p.anyNode(), p.name, uid, keys)
 		if o.Held != nil {
 			p.signing.Begin(p.name, uid, o.Held.Keys, p.rec.Now())

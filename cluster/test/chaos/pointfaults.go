@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// comeTime limits the wait for a process at a failpoint. If none arrives, there may be nothing
-	// to do.
-	comeTime = 8 * time.Second
+	// arrivalTime limits the wait for a process at a failpoint. If none arrives, there may be
+	// nothing to do.
+	arrivalTime = 8 * time.Second
 	// successorTime limits the wait for a successor, which may need the vote of the member with the
 	// slow clock. transferTime limits a leadership transfer. Together they are below 20 s, after
 	// which a former leader that is held at a failpoint would exit.
@@ -37,7 +37,7 @@ func (s *testCluster) holdAt(ctx context.Context, point failpoint.Name) (member 
 	if err := s.Points.Arm(point); err != nil {
 		return 0, false, err
 	}
-	return s.awaitHeld(ctx, point, comeTime)
+	return s.awaitHeld(ctx, point, arrivalTime)
 }
 
 // awaitHeld is holdAt for an armed point.

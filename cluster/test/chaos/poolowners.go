@@ -51,7 +51,7 @@ const (
 	frontRun     // a thief deposits first, with other withdrawal credentials
 	badSignature // like frontRun, but the first deposit is invalid
 	paidAfterRestore
-	fates
+	keysPerBatch
 )
 
 // poolOwners are pods of named pools, and a payer who gets deposit data from the cluster.
@@ -147,7 +147,7 @@ func (o *poolOwners) pay(ctx context.Context, r *rand.Rand) {
 	var queue []payment
 	for batch, next := 0, time.Now(); sleep.For(ctx, operatorGap) == nil; {
 		var page wire.DepositDataPage
-		offer := wire.OfferRequest{ID: fmt.Sprint("batch-", batch), Count: fates}
+		offer := wire.OfferRequest{ID: fmt.Sprint("batch-", batch), Count: keysPerBatch}
 		limit := o.maxBatches.Load()
 		due := time.Now().After(next) && (limit == 0 || int64(batch) < limit)
 		if due && o.toLeader(ctx, http.MethodPost, "/v1/pools/"+ledger.External+"/offers", offer, &page) == nil {

@@ -20,15 +20,15 @@ import (
 const (
 	// stopTime limits the shutdown of a node.
 	stopTime = 30 * time.Second
-	// backTime limits the start of a node while others have faults.
-	backTime = 60 * time.Second
+	// restartTime limits the start of a node while others have faults.
+	restartTime = 60 * time.Second
 )
 
 const (
-	// crowd is the number of callers before and after the pause.
-	crowd = 32
-	// gatherTime is how long they send requests, before and after the pause.
-	gatherTime = 200 * time.Millisecond
+	// loadCallers is the number of callers before and after the pause.
+	loadCallers = 32
+	// loadTime is how long they send requests, before and after the pause.
+	loadTime = 200 * time.Millisecond
 )
 
 // pauseUnderLoad pauses a node under load, so that responses of other members are in transit when
@@ -39,7 +39,7 @@ func (s *testCluster) pauseUnderLoad(member int, _ *rand.Rand) faults.Fault {
 	return faults.New(pausing.Name(), func(ctx context.Context) (func(context.Context) error, error) {
 		working, stop := context.WithCancel(context.WithoutCancel(ctx))
 		var all sync.WaitGroup
-		for range crowd {
+		for range loadCallers {
 			all.Go(func() {
 				for working.Err() == nil {
 					_ = s.send(working, http.MethodDelete,
@@ -48,7 +48,7 @@ func (s *testCluster) pauseUnderLoad(member int, _ *rand.Rand) faults.Fault {
 				}
 			})
 		}
-		_ = sleep.For(ctx, gatherTime)
+		_ = sleep.For(ctx, loadTime)
 		wake, err := pausing.Inject(ctx)
 		if err != nil {
 			stop()
@@ -57,7 +57,7 @@ func (s *testCluster) pauseUnderLoad(member int, _ *rand.Rand) faults.Fault {
 		}
 		return func(ctx context.Context) error {
 			err := wake(ctx)
-			_ = sleep.For(ctx, gatherTime)
+			_ = sleep.For(ctx, loadTime)
 			stop()
 			all.Wait()
 			return err
@@ -158,7 +158,7 @@ func (s *testCluster) rollingRestart(_ int, _ *rand.Rand) faults.Fault {
 			}
 			// Without this wait, the cluster would lose its quorum. Cut links can prevent
 			// readiness.
-			_ = await.For(ctx, backTime/6, errNotBack, func() bool { return s.ready(ctx, i) })
+			_ = await.For(ctx, restartTime/6, errNotBack, func() bool { return s.ready(ctx, i) })
 		}
 		return healNothing, nil
 	})

@@ -37,9 +37,9 @@ type keyCustody struct {
 	// users maps each key to the party that signs with it.
 	users    map[validator.PublicKey]string
 	exported validator.PublicKey
-	// late is the last key that was imported after the backup.
-	late validator.PublicKey
-	pods int
+	// lateImport is the last key that was imported after the backup.
+	lateImport validator.PublicKey
+	pods       int
 }
 
 // prepare imports the keys that the backup will have, and gives one of them to a pod.
@@ -172,9 +172,9 @@ func (c *keyCustody) releasePods(ctx context.Context) error {
 	return err
 }
 
-// live makes changes that the backup does not contain: it exports a key, gives one back to its
-// owner, imports one, and starts another pod.
-func (c *keyCustody) live(ctx context.Context) error {
+// changeAfterBackup makes changes that the backup does not contain: it exports a key, gives one
+// back to its owner, imports one, and starts another pod.
+func (c *keyCustody) changeAfterBackup(ctx context.Context) error {
 	free, err := c.freeKeys(ctx)
 	if err != nil {
 		return err
@@ -191,7 +191,7 @@ func (c *keyCustody) live(ctx context.Context) error {
 	if err := errors.Join(err, c.use(free[0], outsider), c.retire(ctx, free[1]), c.use(free[1], outsider)); err != nil {
 		return err
 	}
-	c.late, err = c.importNew(ctx)
+	c.lateImport, err = c.importNew(ctx)
 	if err != nil {
 		return err
 	}
@@ -212,8 +212,8 @@ func (c *keyCustody) retire(ctx context.Context, pubkey validator.PublicKey) err
 // left.
 func (c *keyCustody) beforeConfirmation(ctx context.Context, how incident, r wire.Restore) (err error) {
 	c.stopPods()
-	if how == restoreOverCluster && !slices.Contains(r.DiscardedImports, c.late.String()) {
-		return fmt.Errorf("the restore does not name the discarded key %s", c.late)
+	if how == restoreOverCluster && !slices.Contains(r.DiscardedImports, c.lateImport.String()) {
+		return fmt.Errorf("the restore does not name the discarded key %s", c.lateImport)
 	}
 	if how == restoreOverCluster {
 		return c.resumeKeysOfPods(ctx, r)

@@ -49,16 +49,16 @@ const (
 // linearizability nor the holders that pods remember are checked.
 type restoreRound struct {
 	program
-	cluster  *testCluster
-	clients  *restoreWorkload
-	injector *injector
-	watch    *supervisor
-	operator *client.Client
-	custody  *keyCustody
-	kinds    []faultKind
-	r        *rand.Rand
-	backup   bytes.Buffer
-	last     wire.Restore
+	cluster     *testCluster
+	clients     *restoreWorkload
+	injector    *injector
+	supervisor  *supervisor
+	operator    *client.Client
+	custody     *keyCustody
+	kinds       []faultKind
+	r           *rand.Rand
+	backup      bytes.Buffer
+	openRestore wire.Restore
 }
 
 // restoreBackups runs one round and returns the violations.
@@ -66,7 +66,7 @@ func (p program) restoreBackups(ctx context.Context, out io.Writer, s *testClust
 	x := &restoreRound{program: p, cluster: s, r: rand.New(rand.NewPCG(p.seed, 2))} //nolint:gosec // not a secret
 	// Leave out the faults at failpoints: they wait for deposits and commands, which a restore
 	// stops.
-	x.kinds = slices.DeleteFunc(p.kinds(), func(k faultKind) bool { return k.scope == place })
+	x.kinds = slices.DeleteFunc(p.kinds(), func(k faultKind) bool { return k.scope == atFailpoint })
 	x.operator, err = s.newClient(0, callTime)
 	if err != nil {
 		return nil, err
@@ -78,7 +78,7 @@ func (p program) restoreBackups(ctx context.Context, out io.Writer, s *testClust
 	}
 	x.custody = &keyCustody{operator: x.operator, repeat: x.repeat}
 	x.injector = newInjector(s, x.clients.seen, out)
-	x.watch = &supervisor{cluster: s, injector: x.injector}
+	x.supervisor = &supervisor{cluster: s, injector: x.injector}
 	failed := s.referee.blame(x.run(ctx))
 	x.clients.stop()
 	if ctx.Err() != nil {
@@ -86,7 +86,7 @@ func (p program) restoreBackups(ctx context.Context, out io.Writer, s *testClust
 	}
 	received := x.clients.validators.received
 	found = slices.Concat(limitViolations(received.Slashable()),
-		limitViolations(received.Invalid()), x.injector.violations(), x.watch.violations())
+		limitViolations(received.Invalid()), x.injector.violations(), x.supervisor.violations())
 	found = slices.Concat(found, failed, x.auditPools(ctx, out))
 	more, err := s.auditRestored(ctx)
 	fmt.Fprintf(out, "chaos: restores with %d faults, %d depositors with keys; %s\n",
@@ -132,7 +132,7 @@ func (x *restoreRound) run(ctx context.Context) error {
 
 // survive returns when the cluster works again after an incident.
 func (x *restoreRound) survive(ctx context.Context, how incident) error {
-	if err := x.custody.live(ctx); err != nil {
+	if err := x.custody.changeAfterBackup(ctx); err != nil {
 		return err
 	}
 	if err := x.loseDisks(ctx, how); err != nil {
@@ -248,11 +248,11 @@ func (x *restoreRound) loseDisks(ctx context.Context, how incident) (err error) 
 
 // restoreWithFaults returns when validators sign again and all faults are healed.
 func (x *restoreRound) restoreWithFaults(ctx context.Context, how incident) error {
-	defer x.watch.start(ctx)()
+	defer x.supervisor.start(ctx)()
 	if err := x.withFaults(ctx, x.restore); err != nil {
 		return err
 	}
-	if err := x.custody.beforeConfirmation(ctx, how, x.last); err != nil {
+	if err := x.custody.beforeConfirmation(ctx, how, x.openRestore); err != nil {
 		return err
 	}
 	if err := x.withFaults(ctx, x.confirm); err != nil {
@@ -291,14 +291,14 @@ func (x *restoreRound) restore(ctx context.Context) error {
 		if err == nil && !r.Open {
 			return fmt.Errorf("no restore is open: %+v", r)
 		}
-		x.last = r
+		x.openRestore = r
 		return err
 	})
 }
 
 // confirm confirms the open restore, and returns when validators sign again.
 func (x *restoreRound) confirm(ctx context.Context) error {
-	confirm := func() error { return x.operator.ConfirmRestore(ctx, x.last.Number, false) }
+	confirm := func() error { return x.operator.ConfirmRestore(ctx, x.openRestore.Number, false) }
 	if err := x.repeat(ctx, "confirmation", confirm); err != nil {
 		return err
 	}

@@ -34,8 +34,8 @@ const (
 	afterTime = 3 * time.Second
 	// workTime limits the wait for the first changes after all faults were healed.
 	workTime = 30 * time.Second
-	// glanceTime is the time between checks for violations that make further faults useless.
-	glanceTime = time.Second
+	// quickCheckGap is the time between checks for violations that make further faults useless.
+	quickCheckGap = time.Second
 	// New rounds of restores begin for --duration divided by restoreShare.
 	restoreShare = 6
 	// dutyThinkFactor slows the other clients in the phase "duties", so that they leave processor
@@ -47,7 +47,7 @@ const (
 // passes, and prints its path.
 func (p program) run(ctx context.Context, out io.Writer) (err error) {
 	fmt.Fprintf(out, "chaos: SEED=%d NODES=%d DURATION=%s\n", p.seed, p.nodes, p.duration)
-	dir := p.keep
+	dir := p.dir
 	if dir == "" {
 		dir, err = os.MkdirTemp("", "keysteward-chaos-")
 		if err != nil {
@@ -60,7 +60,7 @@ func (p program) run(ctx context.Context, out io.Writer) (err error) {
 				p.seed, dir)
 			return
 		}
-		if p.keep == "" {
+		if p.dir == "" {
 			_ = os.RemoveAll(dir)
 		}
 	}()
@@ -174,10 +174,10 @@ func (p program) injectRandomFaults(
 		return s.loggedErrors(), fmt.Errorf("before the first fault: %w", err)
 	}
 	defer w.stop()
-	t := newInjector(s, w.seen, out)
-	k := &supervisor{cluster: s, injector: t}
+	inj := newInjector(s, w.seen, out)
+	sup := &supervisor{cluster: s, injector: inj}
 	began := time.Now()
-	late := p.chaos(ctx, w, t, k, plan(p, p.kinds()))
+	notRecovered := p.runPlan(ctx, w, inj, sup, plan(p, p.kinds()))
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
@@ -190,13 +190,13 @@ func (p program) injectRandomFaults(
 	}
 	early, needless := s.earlyElections()
 	fmt.Fprintf(out, "chaos: %d elections began without a timeout\n", early)
-	found := slices.Concat(late, needless, t.violations(), k.violations())
+	found := slices.Concat(notRecovered, needless, inj.violations(), sup.violations())
 	patience := settleTime
-	if k.detectedBug() {
+	if sup.detectedBug() {
 		patience = watchGap
 	}
 	more, err := p.audit(ctx, out, s, w, patience)
-	fmt.Fprintf(out, "chaos: %s\n", p.figures(w, t, k, took))
+	fmt.Fprintf(out, "chaos: %s\n", p.figures(w, inj, sup, took))
 	fmt.Fprintf(out, "chaos: faults left out: %s\n", p.describeSkippedFaults())
 	found = append(found, more...)
 	if s.duties != nil {
@@ -210,15 +210,15 @@ func (p program) injectRandomFaults(
 	return found, err
 }
 
-// chaos executes the plan and returns what did not recover afterwards.
-func (p program) chaos(
+// runPlan executes the plan and returns what did not recover afterwards.
+func (p program) runPlan(
 	ctx context.Context,
 	w *workload,
-	t *injector,
-	k *supervisor,
+	inj *injector,
+	sup *supervisor,
 	plan []plannedFault,
 ) (found []string) {
-	defer k.start(ctx)()
+	defer sup.start(ctx)()
 	faultTime, cancelFaults := context.WithCancel(ctx)
 	defer cancelFaults()
 	var watching sync.WaitGroup
@@ -227,34 +227,34 @@ func (p program) chaos(
 		cancelFaults()
 	})
 	watching.Go(func() {
-		for sleep.For(faultTime, glanceTime) == nil {
+		for sleep.For(faultTime, quickCheckGap) == nil {
 			violated := len(w.signing.Found()) > 0 ||
 				len(w.validators.received.Slashable()) > 0 ||
-				k.detectedBug()
+				sup.detectedBug()
 			if violated {
 				cancelFaults() // further faults would show nothing new
 			}
 		}
 	})
-	t.execute(faultTime, plan)
+	inj.execute(faultTime, plan)
 	cancelFaults()
 	watching.Wait()
-	t.log("all faults healed")
-	if k.detectedBug() {
+	inj.log("all faults healed")
+	if sup.detectedBug() {
 		return nil // reported by supervisor.violations
 	}
-	if err := w.awaitRecovery(ctx, t); err != nil {
-		return t.cluster.referee.blame(fmt.Errorf("after all faults were healed: %w", err))
+	if err := w.awaitRecovery(ctx, inj); err != nil {
+		return inj.cluster.referee.blame(fmt.Errorf("after all faults were healed: %w", err))
 	}
 	return nil
 }
 
 // awaitRecovery waits until the cluster is healthy, and serves every kind of client.
-func (w *workload) awaitRecovery(ctx context.Context, t *injector) error {
+func (w *workload) awaitRecovery(ctx context.Context, inj *injector) error {
 	if err := w.cluster.awaitHealth(ctx); err != nil {
 		return err
 	}
-	t.log("the cluster is healthy")
+	inj.log("the cluster is healthy")
 	before := w.seen.changes.Load()
 	acceptsChanges := func() bool { return w.seen.changes.Load() > before+pods }
 	if err := await.For(ctx, workTime, errNoWork, acceptsChanges); err != nil {
@@ -263,9 +263,9 @@ func (w *workload) awaitRecovery(ctx context.Context, t *injector) error {
 	if err := w.validators.awaitSigning(ctx); err != nil {
 		return err
 	}
-	rest := time.Now().Add(afterTime)
+	clientsEnd := time.Now().Add(afterTime)
 	if err := w.sharedPods.awaitCopies(ctx); err != nil {
 		return err
 	}
-	return sleep.For(ctx, time.Until(rest))
+	return sleep.For(ctx, time.Until(clientsEnd))
 }

@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	// slowTimes is how much slower the clock of one member is: it considers its leader lease valid
-	// long after the others elected another leader. Safety must not depend on clocks.
-	slowTimes   = 8
-	repetitions = 3
+	// clockSlowdown is how much slower the clock of one member is: it considers its leader lease
+	// valid long after the others elected another leader. Safety must not depend on clocks.
+	clockSlowdown = 8
+	repetitions   = 3
 	// calmTime lets an idle leader replicate everything.
 	calmTime = 300 * time.Millisecond
 	// maxDelay is the maximum delay of connections to the leader.

@@ -25,56 +25,56 @@ type supervisor struct {
 }
 
 // start supervises the nodes until stop is called.
-func (k *supervisor) start(ctx context.Context) (stop func()) {
+func (sup *supervisor) start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
-	go func() { defer close(done); k.supervise(ctx) }()
+	go func() { defer close(done); sup.supervise(ctx) }()
 	return func() { cancel(); <-done }
 }
 
-func (k *supervisor) supervise(ctx context.Context) {
-	before := make([]int, k.cluster.count) // PIDs of reported processes
+func (sup *supervisor) supervise(ctx context.Context) {
+	before := make([]int, sup.cluster.count) // PIDs of reported processes
 	for sleep.For(ctx, watchGap) == nil {
-		for i := range k.cluster.count {
-			pid := k.cluster.Nodes.PID(i)
-			how, ended := k.cluster.Nodes.Ended(i)
+		for i := range sup.cluster.count {
+			pid := sup.cluster.Nodes.PID(i)
+			how, ended := sup.cluster.Nodes.Ended(i)
 			// Compare the PID again: since the check above, a fault may have been healed and have
 			// restarted the node.
-			if !ended || k.injector.hasFault(i) || k.cluster.Nodes.PID(i) != pid {
+			if !ended || sup.injector.hasFault(i) || sup.cluster.Nodes.PID(i) != pid {
 				continue
 			}
 			if before[i] != pid {
 				before[i] = pid
-				k.report(i, how)
+				sup.report(i, how)
 			}
-			_ = k.cluster.Nodes.StartNode(ctx, i)
+			_ = sup.cluster.Nodes.StartNode(ctx, i)
 		}
 	}
 }
 
-func (k *supervisor) report(i int, how string) {
+func (sup *supervisor) report(i int, how string) {
 	name := faults.NodeName(i)
-	k.injector.log("%s stopped unexpectedly (%s): restarting", name, how)
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	reason := lastError(k.cluster.Nodes.LogTail(name))
-	k.bugFound = k.bugFound || matchesErrorPattern(reason)
-	k.ended = append(k.ended, fmt.Sprintf("%s: %s: %s", name, how, reason))
+	sup.injector.log("%s stopped unexpectedly (%s): restarting", name, how)
+	sup.mu.Lock()
+	defer sup.mu.Unlock()
+	reason := lastError(sup.cluster.Nodes.LogTail(name))
+	sup.bugFound = sup.bugFound || matchesErrorPattern(reason)
+	sup.ended = append(sup.ended, fmt.Sprintf("%s: %s: %s", name, how, reason))
 }
 
 // detectedBug reports whether a node stopped because it detected a bug. Such a node stops again
 // after each restart.
-func (k *supervisor) detectedBug() bool {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.bugFound
+func (sup *supervisor) detectedBug() bool {
+	sup.mu.Lock()
+	defer sup.mu.Unlock()
+	return sup.bugFound
 }
 
 // exits returns all unexpected exits.
-func (k *supervisor) exits() []string {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.ended
+func (sup *supervisor) exits() []string {
+	sup.mu.Lock()
+	defer sup.mu.Unlock()
+	return sup.ended
 }
 
 // lastError returns the last line of a log that reports an error.

@@ -175,7 +175,7 @@ func (s *testCluster) setUp(ctx context.Context, p program) (err error) {
 		s.duties = &dutyRecord{nodes: s.count, stalls: &s.referee.stalls}
 		err = s.RelaySigners(ctx)
 	} else {
-		err = s.Points.SlowClock(faults.NodeName(s.slow), slowTimes)
+		err = s.Points.SlowClock(faults.NodeName(s.slow), clockSlowdown)
 	}
 	s.snapshots = p.seed/2%2 == 0
 	if s.snapshots {

@@ -9,12 +9,12 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// seekGap is the time between checks for the violation that --until names.
-const seekGap = 3 * time.Second
+// untilCheckGap is the time between checks for the violation that --until names.
+const untilCheckGap = 3 * time.Second
 
 // awaitMatchingViolation returns when a violation seems to match --until, or the context ends.
 func (w *workload) awaitMatchingViolation(ctx context.Context) {
-	for sleep.For(ctx, seekGap) == nil {
+	for sleep.For(ctx, untilCheckGap) == nil {
 		// An interrupted read would leave a partial block in the ledger.
 		if len(w.matchingViolations(context.WithoutCancel(ctx))) > 0 {
 			return

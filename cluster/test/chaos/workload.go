@@ -90,7 +90,7 @@ func startWorkload(ctx context.Context, s *testCluster, p program) (*workload, e
 			w.stop()
 			return nil, err
 		}
-		for i := range builders {
+		for i := range cloudClients {
 			w.running.Go(func() { w.clouds.build(ctx, i, w.random(uint64(300+i))) }) //nolint:gosec // a handful
 		}
 	}

@@ -54,7 +54,7 @@ func (s Cluster) DiskFull(i int, left uint64) Fault {
 	return New(fmt.Sprintf("disk of %s full except for %d bytes", NodeName(i), left),
 		func(context.Context) (func(context.Context) error, error) {
 			data := s.Nodes.DataDir(i)
-			if err := onMemory(data); err != nil {
+			if err := checkOwnTmpfs(data); err != nil {
 				return nil, err
 			}
 			path := filepath.Join(data, ballast)
@@ -76,9 +76,9 @@ var errNoDisk = errors.New("is not on a separate disk in memory")
 
 const tmpfsMagic = 0x01021994
 
-// onMemory returns an error unless the folder is a tmpfs mount of its own. This check prevents
+// checkOwnTmpfs returns an error unless the folder is a tmpfs mount of its own. This check prevents
 // filling a real disk.
-func onMemory(folder string) error {
+func checkOwnTmpfs(folder string) error {
 	var inside, outside unix.Stat_t
 	var s unix.Statfs_t
 	err := errors.Join(

@@ -5,6 +5,7 @@
 //
 //	Cluster.Kill, Pause, Replace      processes, and a restart with an empty disk
 //	Cluster.LogFails, LogStalls       EIO, a failed fsync, ENOSPC; slow writes
+//	Cluster.SlowSyncs                 slow syncs of the log, the term and the vote
 //	Cluster.DiskFull                  a disk in memory (MountDisk), filled by a ballast file
 //	LoopDisk.Frozen, Slow             a file system on a loop device (MountLoopDisk) whose writes
 //	                                  wait
@@ -13,10 +14,13 @@
 //	Cluster.Damage                    files of a stopped node; node/internal/datadir/DESIGN.md has
 //	                                  the table
 //	Cluster.ClockOff                  the wall clock
-//	Cluster.CertificateExpires        of both ports of a node
+//	Cluster.CertificateExpires        the certificates of both ports of a node
 //	Cluster.Isolate, Disconnect,      links between members
 //	Delay, LosePackets,
-//	BlockIncoming, BlockOutgoing
+//	LoseLargePackets, Refuse,
+//	BlockIncoming, BlockOutgoing,
+//	Firewall
+//	Cluster.BlockPods, Impostor       links between pods and a node's signer
 //
 // Nodes must be built with the tag failpoints. Full disks and loop devices need Linux and root.
 package faults

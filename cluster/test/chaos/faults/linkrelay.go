@@ -55,32 +55,32 @@ func (l *Links) relay(conn net.Conn, caller, member int, to string) {
 	d := direction{caller, member}
 	forget, ok := l.allowConnection(conn, d)
 	defer forget()
-	var far net.Conn
+	var upstream net.Conn
 	if ok {
-		far, _ = (&net.Dialer{Timeout: time.Second}).DialContext(l.ctx, "tcp", cmp.Or(l.diversionOf(member), to))
+		upstream, _ = (&net.Dialer{Timeout: time.Second}).DialContext(l.ctx, "tcp", cmp.Or(l.diversionOf(member), to))
 	}
-	if far == nil {
+	if upstream == nil {
 		// A port cannot refuse only one of its callers. Reset the connection before the first byte
 		// instead, which callers treat as a refusal.
 		l.noteRefusal(d)
 		_ = conn.(*net.TCPConn).SetLinger(0)
 		return
 	}
-	defer far.Close()
-	defer l.closeAtEnd(far)()
+	defer upstream.Close()
+	defer l.closeAtEnd(upstream)()
 	var both sync.WaitGroup
-	var asked, answered error
-	both.Go(func() { asked = l.forward(far, conn, d, d, l.requestDelay) })
-	both.Go(func() { answered = l.forward(conn, far, d, direction{member, caller}, l.delay) })
+	var requestErr, responseErr error
+	both.Go(func() { requestErr = l.forward(upstream, conn, d, d, l.requestDelay) })
+	both.Go(func() { responseErr = l.forward(conn, upstream, d, direction{member, caller}, l.delay) })
 	both.Wait()
-	if errors.Is(asked, net.ErrClosed) && answered != nil {
+	if errors.Is(requestErr, net.ErrClosed) && responseErr != nil {
 		// the member closed it without answering
 		l.noteRefusal(d)
 	}
 }
 
 type packet struct {
-	text []byte
+	data []byte
 	due  time.Time
 }
 
@@ -110,14 +110,14 @@ func (l *Links) forward(
 	})
 	share := rand.Float64() //nolint:gosec // not a secret
 	for first := true; ; first = false {
-		text := make([]byte, 32<<10)
-		n, err := from.Read(text)
+		data := make([]byte, 32<<10)
+		n, err := from.Read(data)
 		if first && n == 0 {
 			empty = err
 		}
 		if n > 0 {
 			select {
-			case packets <- packet{text[:n], time.Now().Add(delay(d, share))}:
+			case packets <- packet{data[:n], time.Now().Add(delay(d, share))}:
 			case <-writerDone:
 			}
 		}
@@ -141,11 +141,11 @@ func (l *Links) deliver(to net.Conn, p packet, call, d direction) bool {
 			return false
 		}
 	}
-	fits := func() bool { return len(p.text) <= largePacket || l.losesLarge[d] == 0 }
+	fits := func() bool { return len(p.data) <= largePacket || l.losesLarge[d] == 0 }
 	if l.retransmit(p, d) != nil || l.awaitState(fits) != nil || l.await(call, d) != nil {
 		return false
 	}
-	_, err := to.Write(p.text)
+	_, err := to.Write(p.data)
 	return err == nil
 }
 

@@ -7,8 +7,9 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// endsTime is how soon a node with a failing log must exit. All nodes write every few seconds.
-const endsTime = 30 * time.Second
+// logFailureExitTime is how soon a node with a failing log must exit. All nodes write every few
+// seconds.
+const logFailureExitTime = 30 * time.Second
 
 // LogFails makes all writes to a node's log fail: with EIO before or after the write (a failed
 // fsync), or with ENOSPC. The node must exit.
@@ -24,7 +25,7 @@ func (s Cluster) LogFails(i int, how failpoint.LogFault) Fault {
 			// The node may still be exiting.
 			return s.start(i)(ctx)
 		}
-		if err := s.awaitEnd(ctx, i, endsTime); err != nil {
+		if err := s.awaitEnd(ctx, i, logFailureExitTime); err != nil {
 			_ = s.Points.HealLog(NodeName(i))
 			return nil, err
 		}

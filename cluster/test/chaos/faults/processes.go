@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-const endTime = 10 * time.Second
+const killTime = 10 * time.Second
 
 // Kill kills a node (SIGKILL). The fault is healed by a restart.
 func (s Cluster) Kill(i int) Fault {
@@ -29,7 +29,7 @@ func (s Cluster) kill(ctx context.Context, i int) error {
 	if err := s.Nodes.Signal(i, syscall.SIGKILL); err != nil {
 		return err
 	}
-	return s.awaitEnd(ctx, i, endTime)
+	return s.awaitEnd(ctx, i, killTime)
 }
 
 func (s Cluster) awaitEnd(ctx context.Context, i int, limit time.Duration) error {

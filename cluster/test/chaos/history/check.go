@@ -95,7 +95,7 @@ func endedBy(part []porcupine.Operation, at int) []porcupine.Operation {
 // be sorted by their ends.
 func operations(ops []Op) []porcupine.Operation {
 	var all []porcupine.Operation
-	others := 1 + len(ops)
+	extraClientID := 1 + len(ops)
 	for _, o := range ops {
 		failedRead := o.Kind == Read && o.Outcome != Done
 		silentRefusal := o.Outcome == Refused && !revealsState(o)
@@ -105,8 +105,8 @@ func operations(ops []Op) []porcupine.Operation {
 		p := porcupine.Operation{ClientId: o.Client, Input: o, Call: o.Begin.Nanoseconds(), Return: o.End.Nanoseconds()}
 		if o.Outcome == Unknown {
 			// It can overlap with later operations of its client.
-			others++
-			p.ClientId = others
+			extraClientID++
+			p.ClientId = extraClientID
 			p.Return = math.MaxInt64
 		}
 		all = append(all, p)

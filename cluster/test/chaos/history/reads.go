@@ -106,7 +106,7 @@ func nodesGoForward(reads []Op) (found []string) {
 		if o.PID == 0 {
 			continue
 		}
-		if before, known := ended.by(o.PID, o.Begin); known && before.Index > o.Index {
+		if before, known := ended.endedBefore(o.PID, o.Begin); known && before.Index > o.Index {
 			found = append(found, fmt.Sprintf("the applied index of n%d decreased: %s; then %s", o.Node+1, before, o))
 		}
 		ended.add(o.PID, o)
@@ -120,7 +120,7 @@ func latestIsSeen(reads []Op) (found []string) {
 	slices.SortFunc(sorted, func(a, b Op) int { return cmp.Compare(a.Begin, b.Begin) })
 	ended := newHighestRead[string]()
 	for _, o := range sorted {
-		if before, known := ended.by("", o.Begin); known && o.Kind == Read && before.Index > o.Index {
+		if before, known := ended.endedBefore("", o.Begin); known && o.Kind == Read && before.Index > o.Index {
 			found = append(found, fmt.Sprintf("a linearizable read is outdated: %s; then %s", before, o))
 		}
 		ended.add("", o)
@@ -160,7 +160,7 @@ func newHighestRead[K comparable]() highestRead[K] {
 
 func (h highestRead[K]) add(key K, o Op) { h.pending[key] = append(h.pending[key], o) }
 
-func (h highestRead[K]) by(key K, at time.Duration) (Op, bool) {
+func (h highestRead[K]) endedBefore(key K, at time.Duration) (Op, bool) {
 	h.pending[key] = slices.DeleteFunc(h.pending[key], func(o Op) bool {
 		if o.End >= at {
 			return false

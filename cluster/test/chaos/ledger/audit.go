@@ -23,7 +23,7 @@ type audit struct {
 
 	events   map[string]int               // by public key
 	byTx     map[common.Hash]depositEvent // by transaction
-	claimed  map[string]wire.Deposit      // by hash of the attempt, as text
+	attempts map[string]wire.Deposit      // by hash of the attempt, as text
 	changed  map[common.Hash]bool         // transactions of stake changes
 	toppedUp *big.Int                     // wei
 	found    []string
@@ -36,12 +36,12 @@ func Violations(
 ) []string {
 	a := &audit{
 		ledger: l, deposits: deposits, accounts: accounts,
-		events: map[string]int{}, byTx: map[common.Hash]depositEvent{}, claimed: map[string]wire.Deposit{},
+		events: map[string]int{}, byTx: map[common.Hash]depositEvent{}, attempts: map[string]wire.Deposit{},
 	}
 	a.auditChanges(changes)
 	for _, d := range deposits {
 		for _, attempt := range d.Attempts {
-			a.claimed[attempt.TxHash] = d
+			a.attempts[attempt.TxHash] = d
 		}
 	}
 	for _, e := range a.ledger.deposits {
@@ -89,7 +89,7 @@ func (a *audit) addViolation(format string, args ...any) {
 func (a *audit) auditEvents() {
 	a.found = append(a.found, a.ledger.RepeatedDeposits()...)
 	for _, e := range a.ledger.deposits {
-		d, ok := a.claimed[e.tx.Hex()]
+		d, ok := a.attempts[e.tx.Hex()]
 		if !ok || d.Pubkey != e.pubkey {
 			a.addViolation("transaction %s deposited for %s but is not a logged attempt", e.tx, e.pubkey)
 		}
@@ -109,7 +109,7 @@ func (a *audit) auditPayments() {
 		if p.nonce != uint64(i) {
 			a.addViolation("transaction %d of the account has nonce %d", i, p.nonce)
 		}
-		d, logged := a.claimed[p.hash.Hex()]
+		d, logged := a.attempts[p.hash.Hex()]
 		event, paid := a.byTx[p.hash]
 		switch {
 		case a.changed[p.hash]:
@@ -117,7 +117,7 @@ func (a *audit) auditPayments() {
 			a.addViolation("nonce %d was used by transaction %s, which is not a logged attempt", p.nonce, p.hash)
 		case p.failed:
 			a.addViolation("nonce %d was used by transaction %s, which was reverted", p.nonce, p.hash)
-		case !p.toStakes || p.wei.Cmp(weiOf(1)) != 0:
+		case !p.toDepositContract || p.wei.Cmp(weiOf(1)) != 0:
 			a.addViolation("transaction %s pays %s wei instead of one deposit to the deposit contract", p.hash, p.wei)
 		case !paid || event.pubkey != d.Pubkey:
 			a.addViolation("transaction %s made no deposit for %s", p.hash, d.Pubkey)
@@ -169,16 +169,16 @@ func (a *audit) auditAccount() {
 			account.FirstNonce, account.GivenUp, account.Stop.Reason)
 	}
 	next := uint64(account.NextNonce) //nolint:gosec // never negative
-	if next != l.latest || next != l.pending || next != uint64(len(l.payments)) {
+	if next != l.latestNonce || next != l.pendingNonce || next != uint64(len(l.payments)) {
 		a.addViolation(
 			"the next nonce is %d in the state, %d on the chain and %d with geth's pool after %d transactions",
-			next, l.latest, l.pending, len(l.payments))
+			next, l.latestNonce, l.pendingNonce, len(l.payments))
 	}
 }
 
 // auditMoney checks that the account only paid deposits, stake changes and fees.
 func (a *audit) auditMoney() {
-	left := new(big.Int).Set(a.ledger.first)
+	left := new(big.Int).Set(a.ledger.firstBalance)
 	for _, p := range a.ledger.payments {
 		if !p.failed {
 			left.Sub(left, p.wei)

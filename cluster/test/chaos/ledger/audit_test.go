@@ -28,17 +28,23 @@ func balanced() (*Ledger, *state) {
 		keys = 3
 		fee  = 7
 	)
-	l := &Ledger{first: weiOf(10), balance: weiOf(10 - keys), stake: weiOf(keys), latest: keys, pending: keys}
+	l := &Ledger{
+		firstBalance: weiOf(10),
+		balance:      weiOf(10 - keys),
+		stake:        weiOf(keys),
+		latestNonce:  keys,
+		pendingNonce: keys,
+	}
 	l.balance.Sub(l.balance, big.NewInt(keys*fee))
 	said := &state{Accounts: []wire.FundingAccount{{NextNonce: keys}}}
 	for i := range keys {
 		key := pubkey(i)
 		hash := txHash(i)
 		l.payments = append(l.payments, payment{
-			hash: hash, nonce: uint64(i), toStakes: true, wei: weiOf(1), feeWei: big.NewInt(fee),
+			hash: hash, nonce: uint64(i), toDepositContract: true, wei: weiOf(1), feeWei: big.NewInt(fee),
 		})
 		l.deposits = append(l.deposits, depositEvent{
-			pubkey: key, credentials: l.withdrawals(), gwei: stakeGwei, tx: hash,
+			pubkey: key, credentials: l.defaultCredentials(), gwei: stakeGwei, tx: hash,
 		})
 		said.Deposits = append(said.Deposits, wire.Deposit{
 			Pubkey: key, State: wire.DepositStateFinal, Nonce: int64(i), TxHash: hash.Hex(),
@@ -88,7 +94,7 @@ func TestViolations(t *testing.T) {
 			l.payments[1].failed = true
 		}, "which was reverted"},
 		"elsewhere": {func(l *Ledger, _ *state) {
-			l.payments[1].toStakes = false
+			l.payments[1].toDepositContract = false
 		}, "instead of one deposit"},
 		"no event": {func(l *Ledger, _ *state) {
 			l.deposits = l.deposits[1:]
@@ -120,7 +126,7 @@ func TestViolations(t *testing.T) {
 			said.Accounts[0].NextNonce++
 		}, "the next nonce is 4 in the state, 3 on the chain"},
 		"still in the pool": {func(l *Ledger, _ *state) {
-			l.pending++
+			l.pendingNonce++
 		}, "4 with geth's pool"},
 		"money is gone": {func(l *Ledger, _ *state) {
 			l.balance.Sub(l.balance, big.NewInt(1))
@@ -143,15 +149,15 @@ func TestViolationsOfStakeChanges(t *testing.T) {
 	// pay adds a top-up of one more stake.
 	pay := func(l *Ledger, said *state, tx common.Hash) {
 		l.payments = append(l.payments, payment{
-			hash: tx, nonce: l.latest, toStakes: true, wei: weiOf(1), feeWei: new(big.Int),
+			hash: tx, nonce: l.latestNonce, toDepositContract: true, wei: weiOf(1), feeWei: new(big.Int),
 		})
 		l.deposits = append(l.deposits, depositEvent{
-			pubkey: pubkey(0), credentials: l.withdrawals(), gwei: stakeGwei, tx: tx,
+			pubkey: pubkey(0), credentials: l.defaultCredentials(), gwei: stakeGwei, tx: tx,
 		})
 		l.balance.Sub(l.balance, weiOf(1))
 		l.stake.Add(l.stake, weiOf(1))
-		l.latest++
-		l.pending++
+		l.latestNonce++
+		l.pendingNonce++
 		said.Accounts[0].NextNonce++
 	}
 	for says, spoil := range map[string]func(*Ledger, *state, *wire.StakeChange){

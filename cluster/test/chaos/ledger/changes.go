@@ -59,11 +59,11 @@ func (a *audit) executes(p payment, op wire.StakeOperation) bool {
 		//nolint:gosec // positive
 		event := depositEvent{
 			pubkey:      op.Pubkey,
-			credentials: a.ledger.withdrawals(),
+			credentials: a.ledger.defaultCredentials(),
 			gwei:        uint64(op.AmountGwei),
 			tx:          p.hash,
 		}
-		return p.toStakes && slices.Contains(a.ledger.deposits, event)
+		return p.toDepositContract && slices.Contains(a.ledger.deposits, event)
 	case wire.StakeOperationKindConsolidation:
 		contract = params.ConsolidationQueueAddress
 		input = op.Pubkey + op.Target[len("0x"):]

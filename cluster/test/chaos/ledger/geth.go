@@ -91,7 +91,7 @@ func Flags(nodes *local.Nodes) []string {
 	return flags
 }
 
-// withdrawals returns the withdrawal credentials of the pool "default".
-func (l *Ledger) withdrawals() string {
+// defaultCredentials returns the withdrawal credentials of the pool "default".
+func (l *Ledger) defaultCredentials() string {
 	return "0x020000000000000000000000" + common.Bytes2Hex(l.account[:])
 }

@@ -24,14 +24,14 @@ import (
 // Ledger contains all transactions of the funding account and all deposits. It is read from blocks
 // and receipts, independently of the product's code.
 type Ledger struct {
-	account common.Address
-	head    uint64 // last block that was read
-	first   *big.Int
-	balance *big.Int // of the account at the head block, in wei; first is the initial one
-	stake   *big.Int // balance of the deposit contract, in wei
-	// latest and pending are the account's next nonce without and with geth's pool.
-	latest, pending uint64
-	payments        []payment // of the account, in order
+	account      common.Address
+	head         uint64   // last block that was read
+	firstBalance *big.Int // of the account before its first payment, in wei
+	balance      *big.Int // of the account at the head block, in wei
+	stake        *big.Int // balance of the deposit contract, in wei
+	// latestNonce and pendingNonce are the account's next nonce without and with geth's pool.
+	latestNonce, pendingNonce uint64
+	payments                  []payment // of the account, in order
 	// deposits and stake exclude the deposits of the other payer, the account that [Pay] uses. That
 	// payer has deposited othersGwei, and payerBusy means that it has more in geth's pool.
 	deposits   []depositEvent
@@ -43,14 +43,14 @@ type Ledger struct {
 
 // payment is a transaction of the account.
 type payment struct {
-	hash     common.Hash
-	nonce    uint64
-	toStakes bool // it calls the deposit contract
-	to       common.Address
-	input    []byte
-	wei      *big.Int
-	feeWei   *big.Int
-	failed   bool
+	hash              common.Hash
+	nonce             uint64
+	toDepositContract bool // it calls the deposit contract
+	to                common.Address
+	input             []byte
+	wei               *big.Int
+	feeWei            *big.Int
+	failed            bool
 }
 
 // depositEvent is a DepositEvent log of the deposit contract.
@@ -77,7 +77,7 @@ func Open(ctx context.Context, chain *ethclient.Client, account common.Address) 
 	return &Reader{
 		chain:   chain,
 		account: account,
-		ledger:  Ledger{account: account, first: first, owners: map[string]string{}},
+		ledger:  Ledger{account: account, firstBalance: first, owners: map[string]string{}},
 	}, nil
 }
 
@@ -106,11 +106,11 @@ func (r *Reader) Read(ctx context.Context) (*Ledger, error) {
 	if err != nil {
 		return nil, fmt.Errorf("stake: %w", err)
 	}
-	l.latest, err = r.chain.NonceAt(ctx, r.account, at)
+	l.latestNonce, err = r.chain.NonceAt(ctx, r.account, at)
 	if err != nil {
 		return nil, fmt.Errorf("nonce: %w", err)
 	}
-	l.pending, err = r.chain.PendingNonceAt(ctx, r.account)
+	l.pendingNonce, err = r.chain.PendingNonceAt(ctx, r.account)
 	if err != nil {
 		return nil, fmt.Errorf("pending nonce: %w", err)
 	}
@@ -159,14 +159,14 @@ func (r *Reader) add(tx *types.Transaction, receipt *types.Receipt) error {
 		fee := new(big.Int).SetUint64(receipt.GasUsed)
 		to := cmp.Or(tx.To(), &common.Address{})
 		r.ledger.payments = append(r.ledger.payments, payment{
-			hash:     tx.Hash(),
-			nonce:    tx.Nonce(),
-			toStakes: *to == devchain.DepositContract(),
-			to:       *to,
-			input:    tx.Data(),
-			wei:      tx.Value(),
-			feeWei:   fee.Mul(fee, receipt.EffectiveGasPrice),
-			failed:   receipt.Status != types.ReceiptStatusSuccessful,
+			hash:              tx.Hash(),
+			nonce:             tx.Nonce(),
+			toDepositContract: *to == devchain.DepositContract(),
+			to:                *to,
+			input:             tx.Data(),
+			wei:               tx.Value(),
+			feeWei:            fee.Mul(fee, receipt.EffectiveGasPrice),
+			failed:            receipt.Status != types.ReceiptStatusSuccessful,
 		})
 	}
 	for _, log := range receipt.Logs {

@@ -55,7 +55,7 @@ func (l *Ledger) poolWith(credentials string) string {
 			return name
 		}
 	}
-	if credentials == l.withdrawals() {
+	if credentials == l.defaultCredentials() {
 		return Default
 	}
 	return ""

@@ -52,9 +52,9 @@ type epoch struct {
 
 var errNoDuty = errors.New("neither a block nor an attestation")
 
-// read parses the slots and epochs of a request without the signer's code, because a faulty signer
-// could check other values than the ones that it signs.
-func read(body []byte) (d duty, err error) {
+// parseDuty parses the slots and epochs of a request without the signer's code, because a faulty
+// signer could check other values than the ones that it signs.
+func parseDuty(body []byte) (d duty, err error) {
 	var request struct {
 		Attestation *struct {
 			Slot           uint64 `json:"slot,string"`

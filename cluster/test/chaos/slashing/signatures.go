@@ -28,9 +28,9 @@ type Signature struct {
 	// Begin is before the request, End after the response.
 	Begin, End time.Duration
 
-	duty   duty
-	first  time.Duration // when any pod first requested this signature
-	repeat bool          // the same signature was received before
+	duty       duty
+	firstAsked time.Duration // when any pod first requested this signature
+	repeat     bool          // the same signature was received before
 }
 
 func (s *Signature) String() string {
@@ -47,8 +47,8 @@ type Signatures struct {
 	mu    sync.Mutex
 	asked map[signingRequest]time.Duration
 	byKey map[string][]*Signature
-	// unread describes the signatures of messages that are neither blocks nor attestations.
-	unread []string
+	// unparsed describes the signatures of messages that are neither blocks nor attestations.
+	unparsed []string
 }
 
 type signingRequest struct{ pubkey, message string }
@@ -72,14 +72,14 @@ func (s *Signatures) Ask(pubkey string, message []byte, now time.Duration) {
 // this message.
 func (s *Signatures) Add(g Signature) (isNew bool) {
 	var err error
-	g.duty, err = read(g.Message)
+	g.duty, err = parseDuty(g.Message)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err != nil {
-		s.unread = append(s.unread, fmt.Sprintf("%s signed %s: %v", brief(g.Pubkey), g.Message, err))
+		s.unparsed = append(s.unparsed, fmt.Sprintf("%s signed %s: %v", brief(g.Pubkey), g.Message, err))
 		return false
 	}
-	g.first = s.asked[signingRequest{g.Pubkey, string(g.Message)}]
+	g.firstAsked = s.asked[signingRequest{g.Pubkey, string(g.Message)}]
 	g.repeat = slices.ContainsFunc(s.byKey[g.Pubkey], func(old *Signature) bool { return old.duty == g.duty })
 	s.byKey[g.Pubkey] = append(s.byKey[g.Pubkey], &g)
 	return !g.repeat
@@ -116,7 +116,7 @@ func (s *Signatures) Slashable() (found []string) {
 func (s *Signatures) Invalid() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	found := slices.Clone(s.unread)
+	found := slices.Clone(s.unparsed)
 	for key, list := range s.byKey {
 		verified := map[string]bool{} // repeats have the same signature
 		for _, g := range list {
@@ -142,7 +142,7 @@ func (s *Signatures) Foreign(periods func(pubkey string) []history.Period) (foun
 		holders := periods(key)
 		for _, g := range list {
 			for _, p := range holders {
-				if p.UID != g.UID && p.Since < g.first && g.End < p.Until {
+				if p.UID != g.UID && p.Since < g.firstAsked && g.End < p.Until {
 					found = append(found, fmt.Sprintf("%s signed for a pod without it: %s had it at %s-%s, UID %s; %s",
 						brief(key), p.Pod, p.Since.Round(time.Millisecond),
 						p.Until.Round(time.Millisecond), brief(p.UID), g))
@@ -161,7 +161,7 @@ func (s *Signatures) Forbidden(why func(g *Signature, first time.Duration) strin
 	defer s.mu.Unlock()
 	for key, list := range s.byKey {
 		for _, g := range list {
-			if reason := why(g, g.first); reason != "" {
+			if reason := why(g, g.firstAsked); reason != "" {
 				found = append(found, fmt.Sprintf("%s signed for %s: %s", brief(key), reason, g))
 			}
 		}
