@@ -90,14 +90,20 @@ func (c *clouds) build(ctx context.Context, i int, r *rand.Rand) {
 // createResources creates a cloud, its cluster reference and its permission, if they are missing.
 func (c *clouds) createResources(ctx context.Context, name string) {
 	_, _ = c.client.LogicalClouds(project).Create(ctx, wire.LogicalCloud{
-		Metadata: named(name), Spec: wire.LogicalCloudSpec{Namespace: name, User: wire.CloudUser{UserName: cloudUser}},
+		Metadata: named(name),
+		Spec:     wire.LogicalCloudSpec{Namespace: name, User: wire.CloudUser{UserName: cloudUser}},
 	})
 	_, _ = c.client.References(project, name).Create(ctx, wire.ClusterReference{
-		Metadata: named(clusterName), Spec: wire.ClusterReferenceSpec{ClusterProvider: provider, Cluster: clusterName},
+		Metadata: named(clusterName),
+		Spec:     wire.ClusterReferenceSpec{ClusterProvider: provider, Cluster: clusterName},
 	})
 	_, _ = c.client.Permissions(project, name).Create(ctx, wire.UserPermission{
-		Metadata: named("pods"), Spec: wire.UserPermissionSpec{
-			Namespace: name, APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"get"},
+		Metadata: named("pods"),
+		Spec: wire.UserPermissionSpec{
+			Namespace: name,
+			APIGroups: []string{""},
+			Resources: []string{"pods"},
+			Verbs:     []string{"get"},
 		},
 	})
 }
@@ -114,7 +120,8 @@ func (c *clouds) act(ctx context.Context, name string, action client.CloudAction
 	if action == client.Terminate {
 		want = wire.CloudStateTerminated
 	}
-	_, err := c.client.AwaitCloud(ctx, project, name, func(s wire.LogicalCloudStatus) bool { return s.State == want },
+	_, err := c.client.AwaitCloud(ctx, project, name,
+		func(s wire.LogicalCloudStatus) bool { return s.State == want },
 		func(wire.LogicalCloudStatus) {})
 	return err == nil
 }

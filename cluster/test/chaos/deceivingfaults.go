@@ -47,14 +47,22 @@ type wrongAnswer struct {
 }
 
 var wrongAnswers = []wrongAnswer{
-	{"another cluster", "other", http.StatusUnauthorized, `{"code":401,"message":"unknown token",` +
-		`"reason":"unauthenticated"}`},
-	{"a cluster without the pod", "other", http.StatusPreconditionFailed, `{"code":412,` +
-		`"message":"no keys","reason":"not-holder"}`},
-	{"a cluster without the key", "", http.StatusNotFound, `{"code":404,"message":"unknown key",` +
-		`"reason":"unknown-key"}`},
-	{"a node of another chain", "", http.StatusPreconditionFailed, `{"code":412,"message":"of ` +
-		`another chain","reason":"invalid"}`},
+	{
+		"another cluster", "other", http.StatusUnauthorized,
+		`{"code":401,"message":"unknown token","reason":"unauthenticated"}`,
+	},
+	{
+		"a cluster without the pod", "other", http.StatusPreconditionFailed,
+		`{"code":412,"message":"no keys","reason":"not-holder"}`,
+	},
+	{
+		"a cluster without the key", "", http.StatusNotFound,
+		`{"code":404,"message":"unknown key","reason":"unknown-key"}`,
+	},
+	{
+		"a node of another chain", "", http.StatusPreconditionFailed,
+		`{"code":412,"message":"of another chain","reason":"invalid"}`,
+	},
 	{"a web server", "", http.StatusOK, "<html>It works</html>"},
 }
 

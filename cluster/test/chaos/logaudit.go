@@ -154,8 +154,9 @@ func replayDifferences(view *fsm.View, state nodeState) (found []string) {
 	}
 	for _, a := range state.Allocations {
 		row := view.Allocation(a.Namespace, a.Pod)
-		//nolint:gosec // small
-		if row.GetPod().GetUid() != a.PodUID || int64(row.GetFence()) != a.Fence || len(row.GetKeys()) != len(a.Keys) {
+		if row.GetPod().GetUid() != a.PodUID ||
+			int64(row.GetFence()) != a.Fence || //nolint:gosec // small
+			len(row.GetKeys()) != len(a.Keys) {
 			found = append(found, fmt.Sprintf("the nodes have %s (%s) at fence %d, the replayed log has %v",
 				a.Pod, a.PodUID, a.Fence, row))
 		}

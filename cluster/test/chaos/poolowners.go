@@ -265,8 +265,8 @@ func (o *poolOwners) placeAdopted(ctx context.Context, operator *client.Client) 
 	for k, err := range operator.Keys(ctx, "") {
 		pool, _ := chain.PoolOf(k.Pubkey)
 		if err == nil && k.Pool == fsm.NoPool {
-			err = o.toLeader(ctx, http.MethodPost,
-				"/v1/keys/move", wire.KeyMove{Pubkeys: []string{k.Pubkey}, Pool: pool}, nil)
+			err = o.toLeader(ctx, http.MethodPost, "/v1/keys/move",
+				wire.KeyMove{Pubkeys: []string{k.Pubkey}, Pool: pool}, nil)
 		}
 		if err == nil && k.State == wire.KeyStateResting && k.Holder.Pod == "" && k.Adopted != (wire.Stake{}) {
 			err = operator.ConfirmStopped(ctx, validator.PublicKey(common.FromHex(k.Pubkey)), k.Fence)

@@ -160,8 +160,14 @@ func (p *proxiedPod) ask(ctx context.Context, key, what string, slot int64, mess
 	d.err = err
 	if err == nil {
 		p.validators.received.Add(slashing.Signature{
-			Pubkey: key, Message: message, Value: signature, Pod: p.name, UID: p.uid, Node: slashing.ViaProxy,
-			Begin: p.rec.At(d.began), End: p.rec.Now(),
+			Pubkey:  key,
+			Message: message,
+			Value:   signature,
+			Pod:     p.name,
+			UID:     p.uid,
+			Node:    slashing.ViaProxy,
+			Begin:   p.rec.At(d.began),
+			End:     p.rec.Now(),
 		})
 	}
 	return d

@@ -136,14 +136,13 @@ type validatorClient struct {
 }
 
 func (v *validators) newClient(p *pod, uid string, keys []string) *validatorClient {
-	//nolint:gosec // not a secret
 	c := &validatorClient{
 		validators: v,
 		rec:        p.rec,
 		pod:        p.name,
 		uid:        uid,
 		keys:       keys,
-		r:          rand.New(rand.NewPCG(p.r.Uint64(), 0)),
+		r:          rand.New(rand.NewPCG(p.r.Uint64(), 0)), //nolint:gosec // not a secret
 	}
 	c.signer = duties.New(c.cluster.Nodes.Signers(), c.user(), c.cluster.token,
 		&tls.Config{RootCAs: c.cluster.authorities, MinVersion: tls.VersionTLS13})
@@ -208,7 +207,14 @@ func (c *validatorClient) sign(ctx context.Context, node int, key string, messag
 		return
 	}
 	isNew := c.received.Add(slashing.Signature{
-		Pubkey: key, Message: message, Value: signature, Pod: c.pod, UID: c.uid, Node: node, Begin: begin, End: end,
+		Pubkey:  key,
+		Message: message,
+		Value:   signature,
+		Pod:     c.pod,
+		UID:     c.uid,
+		Node:    node,
+		Begin:   begin,
+		End:     end,
 	})
 	if isNew {
 		c.signed.Add(1)

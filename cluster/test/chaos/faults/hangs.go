@@ -27,10 +27,12 @@ func (d *LoopDisk) Slow(by time.Duration) Fault {
 // Starve lets a node run for only 10 ms after each stop of the given length, as a processor quota
 // does. Unlike competing processes, this takes no processor time from the other nodes.
 func (s Cluster) Starve(i int, stop time.Duration) Fault {
-	return throttle(fmt.Sprintf("starve %s: it runs for %s after each %s", NodeName(i), runTime, stop), stop,
-		func() error { return s.Nodes.Signal(i, syscall.SIGSTOP) }, func() error {
-			return s.Nodes.Signal(i, syscall.SIGCONT)
-		})
+	return throttle(
+		fmt.Sprintf("starve %s: it runs for %s after each %s", NodeName(i), runTime, stop),
+		stop,
+		func() error { return s.Nodes.Signal(i, syscall.SIGSTOP) },
+		func() error { return s.Nodes.Signal(i, syscall.SIGCONT) },
+	)
 }
 
 // throttle calls stop and resume in turn until the fault is healed. The last call is always resume.

@@ -56,11 +56,10 @@ func (a *audit) executes(p payment, op wire.StakeOperation) bool {
 	switch op.Kind {
 	case wire.StakeOperationKindTopUp:
 		a.toppedUp.Add(a.toppedUp, p.wei)
-		//nolint:gosec // positive
 		event := depositEvent{
 			pubkey:      op.Pubkey,
 			credentials: a.ledger.defaultCredentials(),
-			gwei:        uint64(op.AmountGwei),
+			gwei:        uint64(op.AmountGwei), //nolint:gosec // positive
 			tx:          p.hash,
 		}
 		return p.toDepositContract && slices.Contains(a.ledger.deposits, event)

@@ -73,9 +73,11 @@ func StartGeth(ctx context.Context, geth, dir string, nodes *local.Nodes) (*ethc
 // ChainOf returns the nodes' settings for this chain.
 func ChainOf(nodes *local.Nodes) local.ClusterChain {
 	return local.ClusterChain{
-		RPC: "http://" + nodes.ChainAddress(), ChainID: devchain.DefaultChainID,
+		RPC:             "http://" + nodes.ChainAddress(),
+		ChainID:         devchain.DefaultChainID,
 		DepositContract: devchain.DepositContract().Hex(),
-		ForkVersion:     fmt.Sprintf("0x%x", devchain.ForkVersion), FundedAddress: nodes.FundedAddress().Hex(),
+		ForkVersion:     fmt.Sprintf("0x%x", devchain.ForkVersion),
+		FundedAddress:   nodes.FundedAddress().Hex(),
 	}
 }
 

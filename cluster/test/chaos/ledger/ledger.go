@@ -188,7 +188,10 @@ func (r *Reader) add(tx *types.Transaction, receipt *types.Receipt) error {
 			continue
 		}
 		r.ledger.deposits = append(r.ledger.deposits, depositEvent{
-			pubkey: hexutil.Encode(event[:48]), credentials: hexutil.Encode(event[48:80]), gwei: gwei, tx: tx.Hash(),
+			pubkey:      hexutil.Encode(event[:48]),
+			credentials: hexutil.Encode(event[48:80]),
+			gwei:        gwei,
+			tx:          tx.Hash(),
 		})
 	}
 	return nil

@@ -72,8 +72,10 @@ func (l *Ledger) PoolOf(pubkey string) (pool string, paid bool) {
 // ignores a first deposit with an invalid signature.
 func (l *Ledger) noteOwner(event []byte, gwei uint64) {
 	d := validator.DepositData{
-		PublicKey: validator.PublicKey(event[:48]), Credentials: validator.Credentials(event[48:80]), AmountGwei: gwei,
-		Signature: validator.Signature(event[88:184]),
+		PublicKey:   validator.PublicKey(event[:48]),
+		Credentials: validator.Credentials(event[48:80]),
+		AmountGwei:  gwei,
+		Signature:   validator.Signature(event[88:184]),
 	}
 	if _, owned := l.owners[d.PublicKey.String()]; !owned && d.Verify(devchain.ForkVersion) == nil {
 		l.owners[d.PublicKey.String()] = hexutil.Encode(d.Credentials[:])
