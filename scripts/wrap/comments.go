@@ -1,6 +1,7 @@
 package main
 
 import (
+	"go/ast"
 	"go/format"
 	"regexp"
 	"slices"
@@ -19,7 +20,11 @@ var (
 	// directive matches comments for programs, such as //go:build and //nolint:gosec.
 	directive = regexp.MustCompile(`^//[a-z0-9]+:[a-z0-9]`)
 	// prose splits a line into the slashes with their spaces, a list item's marker, and the words.
-	prose = regexp.MustCompile(`^(// +)((?:[-*]|[0-9]+\.) +)?(\S.*)$`)
+	prose = regexp.MustCompile(`^(// +)((?:[-*+]|[0-9]+[.)]) +)?(\S.*)$`)
+	// wholeLine matches a heading, the target of a link, and a directive of cgo.
+	wholeLine = regexp.MustCompile(`^// (#|\[[^]]+\]: )`)
+	// exampleOutput matches the start of the comment with which go test compares an example's output.
+	exampleOutput = regexp.MustCompile(`(?i)^(unordered )?output:`)
 	// marker matches a word that would begin a list item or a heading at the start of a line.
 	marker = regexp.MustCompile(`^([-*+#]|[0-9]+[.)])$`)
 )
@@ -32,12 +37,15 @@ type comment struct {
 	text   string
 	// fixed means that a program reads the comment, so it must stay as it is.
 	fixed bool
+	// afterString means that the line begins inside a string, so no line may be added above it.
+	afterString bool
 }
 
 func commentsOf(file gofiles.File) []comment {
 	var comments []comment
+	stringEnds := lastLinesOfStrings(file)
 	for _, group := range file.Syntax.Comments {
-		isExampleOutput := strings.HasPrefix(group.Text(), "Output:")
+		isExampleOutput := exampleOutput.MatchString(group.Text())
 		for _, c := range group.List {
 			if !strings.HasPrefix(c.Text, "//") {
 				continue
@@ -45,14 +53,27 @@ func commentsOf(file gofiles.File) []comment {
 			at := file.Positions.PositionFor(c.Slash, false)
 			lineStart := at.Offset - (at.Column - 1)
 			comments = append(comments, comment{
-				line:   at.Line,
-				before: string(file.Text[lineStart:at.Offset]),
-				text:   c.Text,
-				fixed:  isExampleOutput || directive.MatchString(c.Text),
+				line:        at.Line,
+				before:      string(file.Text[lineStart:at.Offset]),
+				text:        c.Text,
+				fixed:       isExampleOutput || directive.MatchString(c.Text),
+				afterString: stringEnds[at.Line],
 			})
 		}
 	}
 	return comments
+}
+
+// lastLinesOfStrings returns the lines on which a string of several lines ends.
+func lastLinesOfStrings(file gofiles.File) map[int]bool {
+	lines := make(map[int]bool)
+	for node := range ast.Preorder(file.Syntax) {
+		if literal, ok := node.(*ast.BasicLit); ok && strings.Contains(literal.Value, "\n") {
+			first := file.Positions.PositionFor(literal.Pos(), false).Line
+			lines[first+strings.Count(literal.Value, "\n")] = true
+		}
+	}
+	return lines
 }
 
 func widthOf(line string) int {
@@ -110,13 +131,13 @@ type paragraph struct {
 	words       []string
 }
 
-// paragraphsOf omits empty lines, directives and examples of code.
+// paragraphsOf omits the lines that must stay as they are, such as directives and examples of code.
 func paragraphsOf(comments []comment) []*paragraph {
 	var paragraphs []*paragraph
 	var current *paragraph
 	for _, c := range comments {
 		parts := prose.FindStringSubmatch(c.text)
-		if parts == nil || c.fixed {
+		if parts == nil || c.fixed || c.afterString || wholeLine.MatchString(c.text) {
 			continue
 		}
 		prefix := parts[1]

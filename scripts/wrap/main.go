@@ -1,4 +1,4 @@
-// Command wrap keeps the comments of Go files within 100 columns, where a tab counts as four.
+// Command wrap keeps the // comments of Go files within 100 columns, where a tab counts as four.
 //
 //	go run ./scripts/wrap [--check] PATH...
 //

@@ -38,6 +38,10 @@ func TestWideCommentsAreReportedAndWrapped(t *testing.T) {
 			"// A list:\n//   - W W W W\n//     a\n//   - b\nvar v int",
 			"// A list:\n//   - W W W\n//     W a\n//   - b\nvar v int",
 		},
+		"so do items with other markers": {
+			"func f() {\n\t// 1) W W W W\n\t// 2) a\n\t// + b\n}",
+			"func f() {\n\t// 1) W W\n\t//    W W\n\t// 2) a\n\t// + b\n}",
+		},
 		"a number does not become a list item": {
 			"// W W W 12345. a\nvar v int",
 			"// W W\n// W 12345. a\nvar v int",
@@ -81,6 +85,7 @@ func TestWhatProgramsReadStaysAsItIs(t *testing.T) {
 		"directive": "var v int //nolint:unused // W W W W",
 		"URL":       "// https://example.org/W/W/W/W\nvar v int",
 		"output":    "func Example() {\n\t// Output:\n\t// W W W W\n}",
+		"unordered": "func Example() {\n\t// Unordered output:\n\t// W W W W\n}",
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -91,11 +96,20 @@ func TestWhatProgramsReadStaysAsItIs(t *testing.T) {
 	}
 }
 
-func TestWideExampleOfCodeIsLeftToAPerson(t *testing.T) {
+func TestWhatCannotBeWrappedSafelyIsLeftToAPerson(t *testing.T) {
 	t.Parallel()
-	source := expand("// Run:\n//\n//\tW W W W\nvar v int")
-	code, report, after := runOn(t, source)
-	assert.Equal(t, 1, code)
-	assert.Contains(t, report, "p.go:5: the comment ends in column 129, and the limit is 100")
-	assert.Equal(t, source, after)
+	for name, c := range map[string]struct{ source, want string }{
+		"example of code": {"// Run:\n//\n//\tW W W W\nvar v int", "p.go:5: the comment ends in column 129"},
+		"after a string":  {"var v = `a\nb` // W W W W", "p.go:4: the comment ends in column 129"},
+		"heading":         {"// A.\n//\n// # W W W W\n//\n// B.\nvar v int", "p.go:5: "},
+		"link":            {"// See [W W].\n//\n// [W W]: https://example.org/W\nvar v int", "p.go:5: "},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			code, report, after := runOn(t, expand(c.source))
+			assert.Equal(t, 1, code)
+			assert.Contains(t, report, c.want)
+			assert.Equal(t, expand(c.source), after)
+		})
+	}
 }
