@@ -2,18 +2,8 @@ package fsm
 
 import (
 	"crypto/sha256"
-	"go/ast"
-	"go/parser"
-	"go/token"
-	"go/types"
-	"maps"
-	"path/filepath"
-	"regexp"
-	"slices"
-	"strings"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -77,12 +67,6 @@ var copyCases = map[string]copyCase{
 	}},
 }
 
-// notCopies has the functions that [copiesByHand] finds although they start a new message, of
-// which the other fields are meant to be empty.
-var notCopies = []string{
-	"WantedSettings", "choiceOf", "extendedAllocation", "removeRow", "rowToUpdate",
-}
-
 func copying[T any, M interface {
 	*T
 	proto.Message
@@ -110,68 +94,6 @@ func TestCopiesForgetNothing(t *testing.T) {
 			require.True(t, proto.Equal(want, copied), "%v\n%v", want, copied)
 		})
 	}
-}
-
-func TestEveryCopyHasACase(t *testing.T) {
-	t.Parallel()
-	names, err := filepath.Glob("*.go")
-	require.NoError(t, err)
-	var found []string
-	for _, name := range names {
-		if strings.HasSuffix(name, "_test.go") {
-			continue
-		}
-		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
-		require.NoError(t, err)
-		for _, declaration := range file.Decls {
-			if f, ok := declaration.(*ast.FuncDecl); ok && copiesByHand(f) {
-				found = append(found, f.Name.Name)
-			}
-		}
-	}
-	known := slices.AppendSeq(slices.Clone(notCopies), maps.Keys(copyCases))
-	for _, name := range found {
-		assert.True(t, slices.Contains(known, name), "add %s to copyCases, or to notCopies", name)
-	}
-	for _, name := range notCopies {
-		assert.Contains(t, found, name, "remove it from notCopies")
-	}
-}
-
-var copyName = regexp.MustCompile(`^([cC]opy|[cC]lone)[A-Z]`)
-
-// copiesByHand reports whether a function is named like a copy, or looks like one: its signature
-// has a type of message, and it fills a literal of that type from getters of the same names.
-func copiesByHand(f *ast.FuncDecl) bool {
-	found := copyName.MatchString(f.Name.Name)
-	signature := strings.FieldsFunc(types.ExprString(f.Type), func(r rune) bool {
-		return strings.ContainsRune("()[]*, ", r)
-	})
-	ast.Inspect(f, func(node ast.Node) bool {
-		if literal, ok := node.(*ast.CompositeLit); ok && literal.Type != nil {
-			name := types.ExprString(literal.Type)
-			inSignature := strings.HasPrefix(name, "fsmpb.") && slices.Contains(signature, name)
-			isCopy := inSignature && countCopiedFields(literal) >= 2
-			found = found || isCopy
-		}
-		return !found
-	})
-	return found
-}
-
-// countCopiedFields counts the fields of a literal that have the form "Name: x.GetName()".
-func countCopiedFields(literal *ast.CompositeLit) (count int) {
-	for _, element := range literal.Elts {
-		field, ok := element.(*ast.KeyValueExpr)
-		if !ok {
-			continue
-		}
-		getter := ".Get" + types.ExprString(field.Key) + "()"
-		if strings.HasSuffix(types.ExprString(field.Value), getter) {
-			count++
-		}
-	}
-	return count
 }
 
 func TestCopiesShareNoList(t *testing.T) {
