@@ -193,9 +193,9 @@ func TestListsAreByName(t *testing.T) {
 	require.Len(t, collectRows(r.View().Projects()), 2)
 }
 
-// TestObjectsAreSealedAgain: a data key is not deleted while it encrypts a kubeconfig or a cloud's
+// TestObjectsAreReencrypted: a data key is not deleted while it encrypts a kubeconfig or a cloud's
 // key.
-func TestObjectsAreSealedAgain(t *testing.T) {
+func TestObjectsAreReencrypted(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.describe("p", "c", "r")

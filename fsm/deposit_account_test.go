@@ -257,8 +257,8 @@ func TestForeignDepositTakesTheNextKeyOfThePool(t *testing.T) {
 	r.observe(foreign, keys[0])
 	require.Equal(t, [][]byte{pubkey(1)}, r.View().Request("ns", "a").GetReserved(), "a spare key")
 	r.withdraw("a")
-	stock := r.addFreeKeys(1)
-	require.Equal(t, stock, r.ask("b", "1", 1).Allocation.GetKeys())
+	freeKeys := r.addFreeKeys(1)
+	require.Equal(t, freeKeys, r.ask("b", "1", 1).Allocation.GetKeys())
 }
 
 // A lost deposit still explains its nonce.

@@ -23,7 +23,7 @@ func (r *replica) spares(free, onTheirWay, planned int) {
 		"free, on their way, planned")
 }
 
-func TestPoolIsStocked(t *testing.T) {
+func TestSpareKeysAreKept(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.wantSpare(3)

@@ -10,6 +10,7 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 )
 
@@ -90,7 +91,7 @@ func (c Caller) OfPod() string {
 	if c.Pod == nil {
 		return ""
 	}
-	return " of pod " + c.Pod.Namespace + "/" + c.Pod.Name
+	return " of pod " + format.PodName(c.Pod.Namespace, c.Pod.Name)
 }
 
 // Proto returns the caller in the form that commands and audit records use.

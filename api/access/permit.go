@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // Rule defines which roles may call a route; the zero value denies all requests.
@@ -77,7 +78,7 @@ func (g *Gate) Permit(c Caller, o Object) error {
 		return g.DenyAccess(c, "pool "+problem.Quote(o.Pool))
 	case o.Pool != "":
 	case !c.mayActForPod(o.Namespace, o.Pod):
-		return g.DenyAccess(c, "pod "+o.Namespace+"/"+o.Pod)
+		return g.DenyAccess(c, "pod "+format.PodName(o.Namespace, o.Pod))
 	case own == nil:
 	case o.UID != "" && own.UID != "" && o.UID != own.UID:
 		return g.Deny(c.Remote, "limits", problem.New(problem.Forbidden, "pod %s has UID %s, not %s",

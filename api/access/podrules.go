@@ -9,6 +9,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/naming"
 	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 )
 
@@ -107,7 +108,7 @@ func (r PodRules) podCaller(p podtoken.Pod) (Caller, *problem.Problem) {
 			p.Namespace, p.Name, p.Namespace, p.ServiceAccount)
 	}
 	return Caller{
-		Name:           p.Namespace + "/" + p.Name,
+		Name:           format.PodName(p.Namespace, p.Name),
 		Role:           RolePod,
 		Method:         byPodToken,
 		Pod:            &p,

@@ -4,6 +4,8 @@ import (
 	"encoding/hex"
 	"math"
 	"time"
+
+	"github.com/keysteward/keysteward/fsm"
 )
 
 // This file converts values from the replicated state to the types used in API answers.
@@ -27,4 +29,12 @@ func Time(ms int64) time.Time {
 		return time.Time{}
 	}
 	return time.UnixMilli(ms).UTC()
+}
+
+// PoolName returns a pool's name as commands and answers have it: "" for the default pool.
+func PoolName(name string) string {
+	if name == fsm.DefaultPool {
+		return ""
+	}
+	return name
 }

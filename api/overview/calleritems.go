@@ -5,6 +5,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/attention"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 const renewalAdvice = "With the chart, the renewal has failed: see docs/start/kubernetes.md#certificates."
@@ -25,12 +26,12 @@ func (ov *fullOverview) certificateItems(callers []access.CallerCertificate) []i
 		it := item{
 			kind: attention.CallerCertificate, object: c.Serial, since: c.Notice(), visibleToLimited: c.IsOf,
 			title: "Certificate of " + string(c.Role) + " " + c.Name + state,
-			text: "Its holder has no access after " + timeText(c.Expires) +
-				". It was last used at " + timeText(c.Last) + ".",
+			text: "Its holder has no access after " + format.Time(c.Expires) +
+				". It was last used at " + format.Time(c.Last) + ".",
 			action: "Issue a new one with " + access.RenewCertificate + ".",
 		}
 		if c.FromFile {
-			it.text = "It has not been renewed. Its holder has no access after " + timeText(c.Expires) + "."
+			it.text = "It has not been renewed. Its holder has no access after " + format.Time(c.Expires) + "."
 			it.action = "Repair the program that renews it. " + renewalAdvice
 		}
 		items = append(items, it)

@@ -10,6 +10,7 @@ import (
 	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/shell"
 )
 
@@ -55,7 +56,7 @@ func (g tokenGroup) item(now time.Time) item {
 		visibleToLimited: g.visibleToLimited,
 		title:            g.subject() + g.singularOrPlural(" expires soon", " expire soon"),
 		text: g.singularOrPlural("It expires", "The first of "+g.names()+" expires") +
-			" at " + timeText(first.Expires) + ".",
+			" at " + format.Time(first.Expires) + ".",
 		action:  g.action(),
 		command: g.command(expired),
 	}
@@ -63,7 +64,7 @@ func (g tokenGroup) item(now time.Time) item {
 		it.since = first.Expires
 		it.title = g.subject() + g.singularOrPlural(" has expired", " have expired")
 		it.text = g.singularOrPlural("It expired", "The first of "+g.names()+" expired") +
-			" at " + timeText(first.Expires) + "."
+			" at " + format.Time(first.Expires) + "."
 	}
 	switch {
 	case first.StopsDuties:
@@ -185,7 +186,7 @@ func (ov *fullOverview) clientCertificateItems() (items []item) {
 			kind:   attention.ClientCertificate,
 			object: c.Serial,
 			title:  "Validator client " + c.Name + " needs a new certificate",
-			text: "Its client certificate is valid until " + timeText(c.Expires) +
+			text: "Its client certificate is valid until " + format.Time(c.Expires) +
 				". It gets no signatures after that.",
 			action: "Issue a new one, for example with keysteward tls client, " +
 				"and replace the files. signer-proxy reloads them.",
@@ -193,5 +194,3 @@ func (ov *fullOverview) clientCertificateItems() (items []item) {
 	}
 	return items
 }
-
-func timeText(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -10,6 +10,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // gloasDate returns the latest date of Gloas that this version or a beacon node knows, because a
@@ -81,9 +82,9 @@ func (ov *fullOverview) gloasCauses(view *fsm.View) []forkCause {
 	}
 	for _, n := range ov.clientNotes() {
 		if n.GloasEpoch != nil && *n.GloasEpoch != ov.gloas.Epoch {
-			dates.names = append(dates.names, n.Namespace+"/"+n.Pod)
+			dates.names = append(dates.names, format.PodName(n.Namespace, n.Pod))
 		} else if n.LacksBuilderConfig {
-			pods.names = append(pods.names, n.Namespace+"/"+n.Pod)
+			pods.names = append(pods.names, format.PodName(n.Namespace, n.Pod))
 		}
 		if n.NeedsBuilders {
 			builders.names = append(builders.names, n.Pool)

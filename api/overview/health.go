@@ -93,7 +93,7 @@ func (e *healthEvaluator) keyObjects(pubkey []byte) []wire.ObjectHealth {
 	}
 	o := wire.ObjectHealth{
 		Kind: wire.ObjectKindKey, Name: httpserver.Hex(pubkey), Keys: 1, Health: e.keyHealth(k),
-		Pool:   poolField(e.view.PoolOf(k)),
+		Pool:   httpserver.PoolName(e.view.PoolOf(k)),
 		Shared: k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED,
 	}
 	o.LastSigned = e.lastAttested(pubkey)
@@ -111,13 +111,6 @@ func (e *healthEvaluator) listsKey(k *fsmpb.Key) bool {
 
 func (e *healthEvaluator) seesPod(p *fsmpb.Pod) bool {
 	return e.caller.Sees(p.GetNamespace(), p.GetName())
-}
-
-func poolField(name string) string {
-	if name == fsm.DefaultPool {
-		return ""
-	}
-	return name
 }
 
 // worsenByItems adds the items that the caller sees to h, and lowers its state to the worst state

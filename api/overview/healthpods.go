@@ -58,7 +58,7 @@ func (e *healthEvaluator) newPart(p *fsmpb.Pod, poolID uint32) podPart {
 		Kind:      wire.ObjectKindPod,
 		Namespace: p.GetNamespace(),
 		Name:      p.GetName(),
-		Pool:      poolField(pool),
+		Pool:      httpserver.PoolName(pool),
 	}
 	own := []*fsmpb.PauseTarget{fsm.PodInPoolTarget(p, pool), fsm.PodTarget(p)}
 	return podPart{ObjectHealth: o, pool: pool, items: slices.Concat(e.itemsByObject.aboutPod(p), e.pauseItemsOf(own))}

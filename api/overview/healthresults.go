@@ -227,7 +227,10 @@ func (e *healthEvaluator) healthFromResults(r keyResults) wire.Health {
 	case n[outcomeAttesting] > 0:
 		return wire.Health{State: wire.HealthStateWorking, Reason: r.sentence(outcomeAttesting) + e.missingChainText()}
 	case e.at.Before(e.genesis):
-		return wire.Health{State: wire.HealthStateWaiting, Reason: "The chain starts at " + timeText(e.genesis) + "."}
+		return wire.Health{
+			State:  wire.HealthStateWaiting,
+			Reason: "The chain starts at " + format.Time(e.genesis) + ".",
+		}
 	case n[outcomeStarting] > 0:
 		return wire.Health{State: wire.HealthStateWaiting, Reason: r.sentence(outcomeStarting)}
 	case n[outcomeNotActive] > 0:

@@ -7,6 +7,7 @@ import (
 	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // A note says what an operator should know, but may have chosen or cannot change. Unlike an item,
@@ -60,7 +61,7 @@ func (ov *fullOverview) gloasNotes(view *fsm.View, c *access.Caller) (notes []st
 	var pods []string
 	for _, n := range ov.clientNotes() {
 		if n.ScheduleUnread && c.Sees(n.Namespace, n.Pod) {
-			pods = append(pods, n.Namespace+"/"+n.Pod)
+			pods = append(pods, format.PodName(n.Namespace, n.Pod))
 		}
 	}
 	if len(pods) > 0 {

@@ -51,7 +51,7 @@ func findEndedOutage(f *causeFacts) explainer {
 		return nil
 	}
 	return f.exceptKeystores(explanation{
-		sentence: "This node had no working leader until " + timeText(f.lastOutage.to) +
+		sentence: "This node had no working leader until " + format.Time(f.lastOutage.to) +
 			". A pod that only lacked the remote signer recovers without a restart.",
 		began: f.lastOutage.from,
 	})

@@ -15,6 +15,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/shell"
 )
 
@@ -241,7 +242,7 @@ func holderItem(kind *attention.Kind, h beacon.Holder, since time.Time, predicat
 		visibleToLimited: func(c *access.Caller) bool { return seesHolder(c, h) },
 	}
 	if h.Pod != "" {
-		it.object = h.Namespace + "/" + h.Pod
+		it.object = format.PodName(h.Namespace, h.Pod)
 		it.title = it.object + " " + predicate
 	}
 	return it

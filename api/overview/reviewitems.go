@@ -6,6 +6,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/fsm/signerreason"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // reviewGrace lets an API server restart without raising an item.
@@ -60,9 +61,10 @@ func (o reviewOutage) consequence(now time.Time) string {
 	case o.firstExpiry.IsZero():
 		return condition + "pods that use the remote signer or leases stop signing when theirs expire."
 	case o.hasExpired(now):
-		return condition + "pods already miss their duties: the first token expired at " + timeText(o.firstExpiry) + "."
+		return condition + "pods already miss their duties: the first token expired at " +
+			format.Time(o.firstExpiry) + "."
 	}
-	return condition + "the first pod stops signing at " + timeText(o.firstExpiry) + ", when its token expires."
+	return condition + "the first pod stops signing at " + format.Time(o.firstExpiry) + ", when its token expires."
 }
 
 // reviewItems returns the item about failing token reviews. It names no pod, because all callers

@@ -183,7 +183,7 @@ func (ov *fullOverview) refusalItems(view *fsm.View, epoch time.Duration) (items
 func findUnanswered(f *causeFacts) explainer {
 	pods := make(map[string]explanation)
 	for _, r := range f.refusals() {
-		pod := r.Namespace + "/" + r.Pod
+		pod := format.PodName(r.Namespace, r.Pod)
 		unanswered := r.Reason == string(signerreason.Unavailable) && !allUnverified(r)
 		if unanswered && f.at.Sub(r.Last) < 2*f.epoch {
 			pods[pod] = explanation{

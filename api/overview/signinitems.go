@@ -9,6 +9,7 @@ import (
 	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/internal/signinhealth"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -108,7 +109,7 @@ func (c signInCause) item(members []string, failures []signinhealth.Failure) ite
 	it := item{
 		kind: attention.SignInFails, title: "Sign-ins fail: " + c.title, since: first.Since.Truncate(time.Second),
 		text: "People whose session has ended get no new one from " + strings.Join(members, ", ") + ". " +
-			"The last failure was at " + timeText(last.Last) + ": " + strings.TrimSuffix(last.Detail, ".") + ".",
+			"The last failure was at " + format.Time(last.Last) + ": " + strings.TrimSuffix(last.Detail, ".") + ".",
 		action: c.action, command: c.command,
 	}
 	needsSignIn := slices.ContainsFunc(failures, func(f signinhealth.Failure) bool { return !f.Checked })

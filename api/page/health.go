@@ -3,6 +3,7 @@ package page
 import (
 	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 var healthShapes = map[wire.HealthState]string{
@@ -36,7 +37,7 @@ func (v *viewRequest) healthOf(f overview.Filter) healthIndex {
 
 func objectName(o wire.ObjectHealth) string {
 	if o.Kind == wire.ObjectKindPod {
-		return o.Namespace + "/" + o.Name
+		return format.PodName(o.Namespace, o.Name)
 	}
 	return o.Name
 }

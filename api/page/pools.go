@@ -9,6 +9,7 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 const (
@@ -41,7 +42,9 @@ type poolSection struct {
 }
 
 // HealthOf returns the health of one of the pool's pods.
-func (s *poolSection) HealthOf(p wire.PoolPod) wire.Health { return s.health[p.Namespace+"/"+p.Pod] }
+func (s *poolSection) HealthOf(p wire.PoolPod) wire.Health {
+	return s.health[format.PodName(p.Namespace, p.Pod)]
+}
 
 // keyCount is the number of a pool's keys in one state, with a link to the list of those keys.
 type keyCount struct {

@@ -155,14 +155,14 @@ func (h *harness) snapshotRequest(method string) *http.Request {
 // brokenWriter fails after so many bytes.
 type brokenWriter struct {
 	*httptest.ResponseRecorder
-	room int
+	bytesLeft int
 }
 
 var errGone = errors.New("the reader went away")
 
 func (b *brokenWriter) Write(p []byte) (int, error) {
-	b.room -= len(p)
-	if b.room < 0 {
+	b.bytesLeft -= len(p)
+	if b.bytesLeft < 0 {
 		return 0, errGone
 	}
 	return b.ResponseRecorder.Write(p)

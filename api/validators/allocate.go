@@ -23,7 +23,7 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 	if err := s.checkRequest(c.Caller, body); err != nil {
 		return httpserver.Answer{}, err
 	}
-	body.Pool = wirePoolName(body.Pool)
+	body.Pool = httpserver.PoolName(body.Pool)
 	if !c.Caller.InPool(body.Pool) {
 		pool := problem.Quote(cmp.Or(body.Pool, fsm.DefaultPool))
 		return httpserver.Answer{}, c.DenyAccess("pool " + pool + "; name a pool with --pool")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // This file serves /assignments, the list of which pod has which public keys. It only reads. These
@@ -60,7 +61,7 @@ func writeLines(w io.Writer, holdings iter.Seq[shares.Holding]) error {
 		}
 		name := h.Pod.GetName()
 		if namespace := h.Pod.GetNamespace(); namespace != "default" {
-			name = namespace + "/" + name
+			name = format.PodName(namespace, name)
 		}
 		for _, pubkey := range h.Keys {
 			if _, err := fmt.Fprintf(w, "%s=0x%x\n", name, pubkey); err != nil {

@@ -44,7 +44,7 @@ func (s *Service) importKeys(c *httpserver.Call, body wire.SealedKeys) (httpserv
 	}
 	pool := body.Pool
 	if c.Node().View().Meta().GetFeatureLevel() < fsm.PoolLevel {
-		pool = wirePoolName(pool)
+		pool = httpserver.PoolName(pool)
 	}
 	isNew, err := s.cfg.Sealer.ImportKeys(c.Context(), pool, secrets, c.Caller.Proto(), c.RequestID())
 	if err != nil {

@@ -84,7 +84,7 @@ func recordedFacts(c *httpserver.Call, view *fsm.View, pubkeys [][]byte) []condi
 // are moved in batches of maxMove.
 func movingFacts(view *fsm.View, facts []conditions.Facts, pool string) (moving []conditions.Facts, _ error) {
 	for batch := range slices.Chunk(facts, maxMove) {
-		move := &fsmpb.MoveKeys{Pool: wirePoolName(pool)}
+		move := &fsmpb.MoveKeys{Pool: httpserver.PoolName(pool)}
 		for _, f := range batch {
 			move.Pubkeys = append(move.Pubkeys, f.Key.GetPubkey())
 		}

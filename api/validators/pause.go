@@ -12,6 +12,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 func pauseOf(p *fsmpb.Pause) wire.Pause {
@@ -204,7 +205,7 @@ func Unstoppable(view *fsm.View, targets ...*fsmpb.PauseTarget) (keys int, pods 
 
 func namesOfPods(pods []wire.PodWithPausedKeys) (names []string) {
 	for _, p := range pods {
-		if name := p.Namespace + "/" + p.Pod; !slices.Contains(names, name) {
+		if name := format.PodName(p.Namespace, p.Pod); !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}

@@ -23,17 +23,8 @@ import (
 // maxMove is the maximum number of keys that one request can move.
 const maxMove = 1000
 
-// wirePoolName converts a pool's name to the form used in commands and answers: "" for the default
-// pool, and otherwise the name itself.
-func wirePoolName(name string) string {
-	if name == fsm.DefaultPool {
-		return ""
-	}
-	return name
-}
-
 func checkPool(view *fsm.View, name string) error {
-	if wirePoolName(name) == "" || view.Pool(name) != nil {
+	if httpserver.PoolName(name) == "" || view.Pool(name) != nil {
 		return nil
 	}
 	p := problem.New(problem.NotFound,
@@ -258,7 +249,7 @@ func moveKeys(c *httpserver.Call, body wire.KeyMove) (httpserver.Answer, error) 
 	if body.Pool == "" {
 		return httpserver.Answer{}, problem.BadField("pool", "required: the name of a pool, or default")
 	}
-	move := &fsmpb.MoveKeys{Pool: wirePoolName(body.Pool)}
+	move := &fsmpb.MoveKeys{Pool: httpserver.PoolName(body.Pool)}
 	for _, text := range body.Pubkeys {
 		pubkey, err := pubkeyField("pubkeys", text)
 		if err != nil {

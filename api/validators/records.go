@@ -63,7 +63,7 @@ func keyOf(c *httpserver.Call, view *fsm.View, k *fsmpb.Key) wire.Key {
 		Path:                  derivationPath(k),
 		Fence:                 httpserver.Int(k.GetFence()),
 		ReservedBy:            k.GetReservedBy(),
-		Pool:                  wirePoolName(view.PoolOf(k)),
+		Pool:                  httpserver.PoolName(view.PoolOf(k)),
 		External:              terms.GetExternal() || fsm.IsOfferedIndex(k),
 		WithdrawalCredentials: httpserver.Hex(terms.GetCredentials()),
 		CurrentCredentials:    httpserver.Hex(view.CurrentCredentials(k)),
@@ -131,7 +131,7 @@ func depositCounts(m *fsmpb.Meta) map[string]int64 {
 
 func depositOf(view *fsm.View, d *fsmpb.Deposit) wire.Deposit {
 	w := wire.Deposit{
-		Pool:                  wirePoolName(view.PoolOf(view.Key(d.GetPubkey()))),
+		Pool:                  httpserver.PoolName(view.PoolOf(view.Key(d.GetPubkey()))),
 		Pubkey:                httpserver.Hex(d.GetPubkey()),
 		State:                 wire.DepositState(depositState(d.GetState())),
 		AmountGwei:            httpserver.Int(d.GetAmountGwei()),

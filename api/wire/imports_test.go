@@ -53,14 +53,14 @@ func TestImportRejectsOtherLengths(t *testing.T) {
 
 func TestImportRecordsAreNotCopied(t *testing.T) {
 	t.Parallel()
-	room := make([]byte, 0, 2*ImportRecord)
-	plaintext, err := AppendImport(room, [importPubkey]byte{1}, bytes.Repeat([]byte{7}, importSecret))
+	buffer := make([]byte, 0, 2*ImportRecord)
+	plaintext, err := AppendImport(buffer, [importPubkey]byte{1}, bytes.Repeat([]byte{7}, importSecret))
 	require.NoError(t, err)
 	plaintext, err = AppendImport(plaintext, [importPubkey]byte{2}, bytes.Repeat([]byte{8}, importSecret))
 	require.NoError(t, err)
 	_, records, err := ImportRecords(plaintext)
 	require.NoError(t, err)
-	clear(room[:cap(room)])
+	clear(buffer[:cap(buffer)])
 	for _, secret := range records {
 		require.Equal(t, make([]byte, importSecret), secret)
 	}

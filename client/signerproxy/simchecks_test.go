@@ -6,8 +6,8 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// lately reports whether a slot is in the present epoch or the one before.
-func (s *simulation) lately(slot uint64) bool { return slot/simSlots+1 >= s.slot/simSlots }
+// isRecent reports whether a slot is in the present epoch or the one before.
+func (s *simulation) isRecent(slot uint64) bool { return slot/simSlots+1 >= s.slot/simSlots }
 
 func (p *simPod) isGiven(key string) bool {
 	p.reporter.mu.Lock()
@@ -27,8 +27,8 @@ func (s *simulation) checkRemoval(p *simPod, key string) {
 		// The leader cannot know yet of a pod that was killed, or whose client has stopped, within
 		// the last two slots.
 		justHit := other.stopped+2 >= s.slot && other.client.down
-		attests := k != nil && !other.ended && s.lately(k.attested)
-		serves := attests && k.proposesFrom <= s.nextBlock && (!syncs || s.lately(k.synced))
+		attests := k != nil && !other.ended && s.isRecent(k.attested)
+		serves := attests && k.proposesFrom <= s.nextBlock && (!syncs || s.isRecent(k.synced))
 		return other != p && (justHit || serves)
 	}
 	if !slices.ContainsFunc(s.pods, covers) {
@@ -71,9 +71,9 @@ func (h *history) checkUnserved() {
 func (h *history) surelyWorks(p *simPod) bool {
 	known := p.attested > h.leaderSince
 	for _, k := range p.client.keys {
-		known = known || h.lately(k.attested)
+		known = known || h.isRecent(k.attested)
 	}
-	return known && h.asks(p) && !p.paused && p.attested > p.disturbed && h.lately(p.attested)
+	return known && h.asks(p) && !p.paused && p.attested > p.disturbed && h.isRecent(p.attested)
 }
 
 // mayWork is false for a pod that has never attested, is paused, or has stopped. It is also false

@@ -10,6 +10,7 @@ import (
 	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/cluster/await"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // awaitAttestations waits until the example validators, which missed duties while the cluster was
@@ -56,7 +57,7 @@ func (l *launcher) awaitNoMissedDuties(ctx context.Context, i int) error {
 	}
 	defer c.Close()
 	missesDuties := func(item wire.AttentionItem) bool {
-		isAbout := func(v *process) bool { return item.Object == defaultNamespace+"/"+v.name }
+		isAbout := func(v *process) bool { return item.Object == format.PodName(defaultNamespace, v.name) }
 		return item.Code == attention.DutiesMissed.Code() && slices.ContainsFunc(l.validators, isAbout)
 	}
 	return await.Poll(ctx, func() (bool, error) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/kubernetes"
 	"github.com/keysteward/keysteward/node/kubernetes/leaderlabel"
 	"github.com/keysteward/keysteward/node/kubernetes/statefulset"
@@ -23,7 +24,7 @@ func (o *statefulSetOptions) bind(f *pflag.FlagSet) {
 	namespace := os.Getenv("POD_NAMESPACE")
 	name := os.Getenv("POD_NAME")
 	if namespace != "" && name != "" {
-		pod = namespace + "/" + name
+		pod = format.PodName(namespace, name)
 	}
 	f.StringVar(&o.name, "statefulset", "",
 		"NAMESPACE/NAME of the members' StatefulSet; "+

@@ -245,8 +245,8 @@ func TestErrorsOfTheDisk(t *testing.T) {
 		require.False(t, isOurs(err), err)
 	}
 	m := testManifest()
-	for _, room := range []int{0, 30, 400, 300_000} {
-		out := &smallDisk{room: room, full: disk}
+	for _, bytesLeft := range []int{0, 30, 400, 300_000} {
+		out := &smallDisk{bytesLeft: bytesLeft, full: disk}
 		w, err := NewWriter(out, key, m)
 		if err == nil {
 			_, _ = w.Write(make([]byte, 2*maxChunk))
@@ -257,13 +257,13 @@ func TestErrorsOfTheDisk(t *testing.T) {
 }
 
 type smallDisk struct {
-	room int
-	full error
+	bytesLeft int
+	full      error
 }
 
 func (d *smallDisk) Write(p []byte) (int, error) {
-	d.room -= len(p)
-	if d.room < 0 {
+	d.bytesLeft -= len(p)
+	if d.bytesLeft < 0 {
 		return 0, d.full
 	}
 	return len(p), nil

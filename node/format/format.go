@@ -1,10 +1,11 @@
-// Package format formats counts and amounts for people to read.
+// Package format formats counts, amounts, times and the names of pods for people to read.
 package format
 
 import (
 	"fmt"
 	"math/big"
 	"strings"
+	"time"
 )
 
 // One ETH is 10^ETHDigits wei. One gwei is 10^GweiDigits wei, and one ETH is 10^GweiDigits gwei.
@@ -25,6 +26,12 @@ func Count[N int | int64 | uint32 | uint64](n N, one, many string) string {
 	}
 	return fmt.Sprint(n, " ", many)
 }
+
+// Time formats a time in UTC, as in "2027-01-04T12:00:00Z".
+func Time(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+
+// PodName returns "namespace/name". For a pod of the replicated state, use its method FullName.
+func PodName(namespace, name string) string { return namespace + "/" + name }
 
 // ETH formats an amount of wei as a number of ETH.
 func ETH(wei *big.Int) string { return Decimal(wei, ETHDigits) }

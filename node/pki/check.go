@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // The warnings about a certificate begin in the last sixth of its lifetime, but at most warnBefore
@@ -124,9 +126,9 @@ func (m *Material) validity(cfg Config, now time.Time) (code, detail string) {
 	lifetime := m.chain[0].NotAfter.Sub(m.chain[0].NotBefore)
 	if left := until.Sub(now); left < min(warnBefore, lifetime/warnDivisor) {
 		return codeExpiresSoon, fmt.Sprintf("%s or its certificate authority expires in %s, at %s",
-			cfg.Cert, durationText(left), formatTime(until))
+			cfg.Cert, durationText(left), format.Time(until))
 	}
-	return codeValid, "valid until " + formatTime(until)
+	return codeValid, "valid until " + format.Time(until)
 }
 
 func checkValidAt(c *x509.Certificate, path string, now time.Time) (code, detail string) {
@@ -134,10 +136,10 @@ func checkValidAt(c *x509.Certificate, path string, now time.Time) (code, detail
 	case now.Before(c.NotBefore):
 		return codeNotValidYet, fmt.Sprintf(
 			"%s (%s) is not valid before %s, this machine's clock says %s: check the clock",
-			path, c.Subject, formatTime(c.NotBefore), formatTime(now))
+			path, c.Subject, format.Time(c.NotBefore), format.Time(now))
 	case now.After(c.NotAfter):
 		return codeExpired, fmt.Sprintf("%s (%s) expired at %s, this machine's clock says %s. Renew it: "+
-			"docs/runbook.md#a-certificate-has-expired", path, c.Subject, formatTime(c.NotAfter), formatTime(now))
+			"docs/runbook.md#a-certificate-has-expired", path, c.Subject, format.Time(c.NotAfter), format.Time(now))
 	}
 	return codeValid, ""
 }
@@ -148,8 +150,6 @@ func earlier(a, b time.Time) time.Time {
 	}
 	return a
 }
-
-func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
 // durationText formats a duration, rounded down to days or, below two days, to minutes.
 func durationText(d time.Duration) string {
@@ -171,5 +171,5 @@ func VerifyErrorText(err error) string {
 		return invalid.Error()
 	}
 	return fmt.Sprintf("expired or not yet valid: certificate of %s is valid from %s to %s",
-		invalid.Cert.Subject, formatTime(invalid.Cert.NotBefore), formatTime(invalid.Cert.NotAfter))
+		invalid.Cert.Subject, format.Time(invalid.Cert.NotBefore), format.Time(invalid.Cert.NotAfter))
 }

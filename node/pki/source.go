@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/reload"
 )
 
@@ -173,7 +174,7 @@ func (s *Source) replace(now time.Time) {
 	s.mu.Unlock()
 	if differs {
 		s.cfg.Logger.Info("certificates replaced", "port", s.cfg.Port, "file", s.cfg.Cert,
-			"serial", fmt.Sprintf("%x", m.chain[0].SerialNumber), "notAfter", formatTime(m.chain[0].NotAfter))
+			"serial", fmt.Sprintf("%x", m.chain[0].SerialNumber), "notAfter", format.Time(m.chain[0].NotAfter))
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // maxBuckets limits the number of buckets, and with it the memory that they use.
@@ -112,7 +114,7 @@ func NewPods(perSecond float64, burst, pods int) *Pods {
 // Take counts one action and returns 0. If a limit is reached, it returns how long to wait. The
 // refused actions of one pod do not count against the other pods of its credential.
 func (p *Pods) Take(credential, namespace, name string, now time.Time) (wait time.Duration) {
-	if wait := p.each.Take(credential+" "+namespace+"/"+name, now); wait > 0 {
+	if wait := p.each.Take(credential+" "+format.PodName(namespace, name), now); wait > 0 {
 		return wait
 	}
 	return p.all.Take(credential, now)

@@ -31,7 +31,7 @@ func kindsWithoutTPM(t testing.TB) map[string]usableKey {
 	}
 }
 
-// bound returns the additional authenticated data of a wrapped root key.
+// additionalData returns the additional authenticated data of a wrapped root key.
 func additionalData(clusterID, id string) []byte {
 	return encodeAdditionalData("root-key", clusterID, id)
 }

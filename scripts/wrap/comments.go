@@ -23,7 +23,8 @@ var (
 	prose = regexp.MustCompile(`^(// +)((?:[-*+]|[0-9]+[.)]) +)?(\S.*)$`)
 	// wholeLine matches a heading, the target of a link, and a directive of cgo.
 	wholeLine = regexp.MustCompile(`^// (#|\[[^]]+\]: )`)
-	// exampleOutput matches the start of the comment with which go test compares an example's output.
+	// exampleOutput matches the start of the comment with which go test compares an example's
+	// output.
 	exampleOutput = regexp.MustCompile(`(?i)^(unordered )?output:`)
 	// marker matches a word that would begin a list item or a heading at the start of a line.
 	marker = regexp.MustCompile(`^([-*+#]|[0-9]+[.)])$`)

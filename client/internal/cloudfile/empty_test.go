@@ -57,10 +57,10 @@ func TestOtherEmptyFieldsOfACloudCountAsAbsent(t *testing.T) {
 }
 
 const jsonSample = `{
-	"apiVersion": "keysteward.io\/v1", "kind": "LogicalCloud",
-	"metadata": {"project": "p", "name": "c", "description": "\ud83d\ude80"},
-	"spec": {"namespace": "n", "users": ["null"], "expirationSeconds": 3600, "keepNamespace": true,
-	"clusters": ["acme\/eu"],
+	"apiVersion": "keysteward.io\/v1", "kind": "LogicalCloud", ` +
+	`"metadata": {"project": "p", "name": "c", "description": "\ud83d\ude80"},
+	"spec": {"namespace": "n", "users": ["null"], "expirationSeconds": 3600, "keepNamespace": true, ` +
+	`"clusters": ["acme\/eu"],
 		"keyValues": [{"name": "k", "kv": [{"<<": "1", "a": [1.5, null, "2026-01-02"]}]}]}
 }
 `

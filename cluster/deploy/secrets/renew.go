@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/keysteward/keysteward/client/pki"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // Patcher is a [Client] that can also change Secrets.
@@ -82,13 +83,13 @@ func (r renewer) renew(ctx context.Context, c certificate) error {
 	due := renewalTime(old)
 	early := r.now.Before(due)
 	if early && len(missingHosts(old, c.request)) == 0 {
-		r.print("kept %s: valid until %s, due for renewal at %s", c.secret, formatTime(old.NotAfter), formatTime(due))
+		r.print("kept %s: valid until %s, due for renewal at %s", c.secret, format.Time(old.NotAfter), format.Time(due))
 		return nil
 	}
 	if end := authority.Certificate.NotAfter; !early && !end.After(old.NotAfter) {
 		return fmt.Errorf(
 			"%w: Secret %s cannot be renewed, because the CA in %s is valid only until %s: replace the CA",
-			ErrCertificate, c.secret, c.caSecret, formatTime(end))
+			ErrCertificate, c.secret, c.caSecret, format.Time(end))
 	}
 	pair, err := authority.Issue(withHostsOf(old, c.request), r.now)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/keysteward/keysteward/client/pki"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // ErrCertificate is wrapped by errors about an existing Secret without a usable certificate.
@@ -104,7 +105,7 @@ func (s *secretStore) checkCertificate(secret *corev1.Secret, r pki.Request, now
 	if err != nil {
 		return err
 	}
-	s.print("kept %s: valid until %s", secret.Name, formatTime(leaf.NotAfter))
+	s.print("kept %s: valid until %s", secret.Name, format.Time(leaf.NotAfter))
 	if now.After(renewalTime(leaf)) {
 		s.print("NOTE: %s expires soon or has expired: see Certificates in docs/start/kubernetes.md", secret.Name)
 	}
@@ -134,5 +135,3 @@ func leafOf(secret *corev1.Secret) (*x509.Certificate, error) {
 	}
 	return leaf, nil
 }
-
-func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -53,7 +53,8 @@ func (s *Signer) limitWait(ctx context.Context, by Requester) (context.Context, 
 	deadline, _ := ctx.Deadline()
 	switch {
 	case by.RepeatsUntil.IsZero(), s.confirmer.Mode == beacon.Warn:
-		// Keep the request's deadline. In the mode Warn, a vote is signed when its wait ends.
+		// Only the request's deadline limits the wait. In the mode Warn, a vote is signed when its
+		// wait ends.
 	case time.Until(by.RepeatsUntil) > holdTime+2*decisionTime:
 		return context.WithTimeoutCause(ctx, holdTime, beacon.ErrAskAgain)
 	case by.RepeatsUntil.Before(deadline):

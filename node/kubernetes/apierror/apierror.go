@@ -76,3 +76,12 @@ func NoStreamingList(o metav1.ListOptions, err error) bool {
 	return o.SendInitialEvents != nil && *o.SendInitialEvents &&
 		(apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) || apierrors.IsInternalError(err))
 }
+
+// StableText reduces an error to Kubernetes' reason for it, without varying details. A failure that
+// repeats then has the same text, and can be logged only once.
+func StableText(err error) string {
+	if r := apierrors.ReasonForError(err); r != metav1.StatusReasonUnknown {
+		return string(r)
+	}
+	return "Kubernetes API unreachable"
+}

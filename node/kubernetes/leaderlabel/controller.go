@@ -20,6 +20,8 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/format"
+	"github.com/keysteward/keysteward/node/kubernetes/apierror"
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
@@ -123,7 +125,8 @@ func (c *Controller) keepLabeled(ctx context.Context) error {
 		if err != nil && ctx.Err() == nil {
 			wait = retryAfter
 			if err.Error() != lastError {
-				c.cfg.Logger.Warn("cannot label leader pod", "pod", c.cfg.Namespace+"/"+c.cfg.Pod, "error", err)
+				c.cfg.Logger.Warn("cannot label leader pod",
+					"pod", format.PodName(c.cfg.Namespace, c.cfg.Pod), "error", err)
 			}
 			lastError = err.Error()
 			continue
@@ -163,7 +166,7 @@ func (c *Controller) reconcile(ctx context.Context, labeled cache.SharedInformer
 		case sameController(self, pod):
 			err := c.label(ctx, pod, nil)
 			if err == nil {
-				c.cfg.Logger.Info("leader label removed from other pod", "pod", pod.Namespace+"/"+pod.Name)
+				c.cfg.Logger.Info("leader label removed from other pod", "pod", format.PodName(pod.Namespace, pod.Name))
 			}
 			errs = append(errs, err)
 		}
@@ -184,7 +187,7 @@ func (c *Controller) ownPod(ctx context.Context) (*v1.Pod, error) {
 	}
 	pod, err := c.pods.Get(ctx, c.cfg.Pod, metav1.GetOptions{})
 	if err != nil {
-		return nil, fmt.Errorf("read own pod: %s", stableErrorText(err))
+		return nil, fmt.Errorf("read own pod: %s", apierror.StableText(err))
 	}
 	c.self = pod
 	return pod, nil
@@ -209,7 +212,7 @@ func (c *Controller) label(ctx context.Context, pod *v1.Pod, value *string) erro
 	case replaced:
 		return fmt.Errorf("label pod %s: %w", pod.Name, ErrReplaced)
 	}
-	return fmt.Errorf("label pod %s: %s", pod.Name, stableErrorText(err))
+	return fmt.Errorf("label pod %s: %s", pod.Name, apierror.StableText(err))
 }
 
 // removeLabel tries once to remove the label from this pod. If that fails, the next leader removes
@@ -233,13 +236,4 @@ func sameController(a, b *v1.Pod) bool {
 	x := metav1.GetControllerOf(a)
 	y := metav1.GetControllerOf(b)
 	return x != nil && y != nil && x.UID == y.UID
-}
-
-// stableErrorText reduces a Kubernetes error to a fixed text without varying details. A failure
-// that repeats then has the same text, and is logged only once.
-func stableErrorText(err error) string {
-	if r := apierrors.ReasonForError(err); r != metav1.StatusReasonUnknown {
-		return string(r)
-	}
-	return "Kubernetes API unreachable"
 }

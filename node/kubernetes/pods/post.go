@@ -14,6 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"golang.org/x/time/rate"
+
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // These constants are the values of the Reason field in the Kubernetes Events that are posted on
@@ -166,7 +168,7 @@ func (p *eventPoster) post(ctx context.Context, e *core.Event) {
 	p.w.metrics.events.WithLabelValues(e.Reason, result).Inc()
 	if result != "posted" {
 		p.w.log.Debug("Event not posted",
-			"pod", e.Namespace+"/"+e.InvolvedObject.Name, "reason", e.Reason,
+			"pod", format.PodName(e.Namespace, e.InvolvedObject.Name), "reason", e.Reason,
 			"error", explain(err).detail, "took", time.Since(began))
 	}
 }

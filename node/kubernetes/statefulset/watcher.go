@@ -11,7 +11,6 @@ import (
 	"sync"
 
 	apps "k8s.io/api/apps/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -99,7 +98,7 @@ func (w *Watcher) logProblem(ctx context.Context, err error) {
 	}
 	text := ""
 	if err != nil {
-		text = stableErrorText(err)
+		text = apierror.StableText(err)
 	}
 	w.mu.Lock()
 	changed := text != w.lastProblem
@@ -111,14 +110,6 @@ func (w *Watcher) logProblem(ctx context.Context, err error) {
 	case changed:
 		w.cfg.Logger.Info("replica count known again", "statefulset", w.String())
 	}
-}
-
-// stableErrorText describes an error in a text that stays the same when the failure repeats.
-func stableErrorText(err error) string {
-	if r := apierrors.ReasonForError(err); r != metav1.StatusReasonUnknown {
-		return string(r)
-	}
-	return "Kubernetes API unreachable"
 }
 
 // Run watches the StatefulSet until the context ends.
@@ -145,7 +136,7 @@ func (w *Watcher) Confirmed(ctx context.Context) (int, error) {
 	// Without a resource version, the read is consistent.
 	set, err := w.sets.Get(ctx, w.cfg.Name, metav1.GetOptions{})
 	if err != nil {
-		return 0, fmt.Errorf("%s: %w: %s", w, ErrUnknown, stableErrorText(err))
+		return 0, fmt.Errorf("%s: %w: %s", w, ErrUnknown, apierror.StableText(err))
 	}
 	if firstOrdinal(set) != firstOrdinal(w.cached()) {
 		return 0, fmt.Errorf("%s: %w: spec.ordinals.start has just changed", w, ErrUnknown)

@@ -14,13 +14,14 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/kubefile"
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // deliver validates the kubeconfigs. With --merge it merges them into kubectl's files, and
 // otherwise it writes them as a single kubeconfig.
 func (f *kubeconfigFlags) deliver(ctx context.Context, cmd *cobra.Command, a *kit.App, all ...fetchedKubeconfig) error {
 	var copies [][]byte
-	defer func() { clearAll(copies) }()
+	defer func() { textfile.Clear(copies) }()
 	for i, got := range all {
 		safe, err := kubefile.Check(got.text, got.plugin)
 		if err != nil {
@@ -49,7 +50,7 @@ func (f *kubeconfigFlags) deliver(ctx context.Context, cmd *cobra.Command, a *ki
 
 func combineKubeconfigs(all []fetchedKubeconfig) (_ []byte, err error) {
 	texts := make([][]byte, len(all))
-	defer clearAll(texts)
+	defer textfile.Clear(texts)
 	for i, got := range all {
 		texts[i], err = kubefile.WithFullNames(got.text, got.origin)
 		if err != nil {
@@ -57,12 +58,6 @@ func combineKubeconfigs(all []fetchedKubeconfig) (_ []byte, err error) {
 		}
 	}
 	return kubefile.Join(texts...)
-}
-
-func clearAll(secrets [][]byte) {
-	for _, secret := range secrets {
-		clear(secret)
-	}
 }
 
 // yamlDocument is a text in YAML that --output can print as JSON.

@@ -67,7 +67,7 @@ func (l *podListing) assignments(ctx context.Context, cmd *cobra.Command, c *cli
 	})
 }
 
-func podNames(a wire.Allocation) []string { return []string{a.Pod, a.Namespace + "/" + a.Pod} }
+func podNames(a wire.Allocation) []string { return []string{a.Pod, format.PodName(a.Namespace, a.Pod)} }
 
 var assignmentStates = []string{string(wire.KeyStateHeld), string(wire.KeyStateShared), string(wire.KeyStateResting)}
 

@@ -71,7 +71,7 @@ type describeCommand struct {
 	app *kit.App
 }
 
-// wantsPodsTable reports whether a pool or key is shown with its health. In a terminal it always
+// showsHealth reports whether a pool or key is shown with its health. In a terminal it always
 // is. In a pipe only "describe" shows the health, because scripts read the output of "get" and
 // "show".
 func showsHealth(cmd *cobra.Command) bool {

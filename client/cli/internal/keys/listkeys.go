@@ -265,12 +265,14 @@ func indexText(key wire.Key) string {
 }
 
 func podsOf(key wire.Key) string {
-	return strings.Join(kit.Each(kit.PodsOf(key), func(p wire.Pod) string { return p.Namespace + "/" + p.Pod }), ",")
+	return strings.Join(kit.Each(kit.PodsOf(key), func(p wire.Pod) string {
+		return format.PodName(p.Namespace, p.Pod)
+	}), ",")
 }
 
 func holder(key wire.Key) string {
 	if key.Holder.Pod == "" {
 		return ""
 	}
-	return key.Holder.Namespace + "/" + key.Holder.Pod
+	return format.PodName(key.Holder.Namespace, key.Holder.Pod)
 }

@@ -41,7 +41,7 @@ type podRow struct {
 	node string
 }
 
-func (p podRow) names() []string { return []string{p.Name, p.Namespace + "/" + p.Name} }
+func (p podRow) names() []string { return []string{p.Name, format.PodName(p.Namespace, p.Name)} }
 
 // podRows returns a row for each pod that passes the filters. A pod that waits for its first keys
 // has no allocation, so only its health shows that it exists.
@@ -168,7 +168,7 @@ func (l *podListing) describe(ctx context.Context, cmd *cobra.Command, c *client
 func describePod(
 	ctx context.Context, c *client.Client, canvas kit.Canvas, p podRow, own wire.Assignments,
 ) func(*kit.Grid) {
-	name := p.Namespace + "/" + p.Name
+	name := format.PodName(p.Namespace, p.Name)
 	health := fetchHealthSummary(ctx, c, client.HealthFilter{Namespace: p.Namespace, Pod: p.Name})
 	events := fetchEvents(ctx, c, client.EventFilter{Namespace: p.Namespace, Pod: p.Name})
 	pauses := fetchOptional(ctx, c.Pauses)
@@ -211,7 +211,7 @@ func pauseCovers(p wire.Pause, a wire.Allocation) bool {
 	case "pool":
 		return p.Name == kit.PoolName(a.Pool)
 	case "pod":
-		return p.Name == a.Namespace+"/"+a.Pod && (p.Pool == "" || p.Pool == kit.PoolName(a.Pool))
+		return p.Name == format.PodName(a.Namespace, a.Pod) && (p.Pool == "" || p.Pool == kit.PoolName(a.Pool))
 	case "key":
 		return slices.Contains(a.Keys, p.Name)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/internal/poolfile"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 func PoolsCommand(a *kit.App) *cobra.Command {
@@ -122,11 +123,11 @@ func sharingRows(g *kit.Grid, p wire.Pool, objects []wire.ObjectHealth) {
 	g.OmitIfAll("HEALTH", "")
 	labels := map[string]string{}
 	for _, o := range objects {
-		labels[o.Namespace+"/"+o.Name] = o.Health.State.Label()
+		labels[format.PodName(o.Namespace, o.Name)] = o.Health.State.Label()
 	}
 	for _, pod := range p.Pods {
 		g.Row(pod.Namespace, pod.Pod, pod.Node, pod.State, pod.Share, pod.Loaded, kit.YesNo(pod.Working), pod.Group,
-			labels[pod.Namespace+"/"+pod.Pod])
+			labels[format.PodName(pod.Namespace, pod.Pod)])
 	}
 	resultRows(g, p.Pods)
 }
@@ -194,7 +195,8 @@ func resultRows(g *kit.Grid, pods []wire.PoolPod) {
 		if r.KeysInUse != nil {
 			inUse = strconv.FormatInt(*r.KeysInUse, 10)
 		}
-		g.Row(pod.Namespace+"/"+pod.Pod, faultsText(r), r.SoleKeys, inUse, fractionText(r.BlocksAsked, r.BlocksDue),
+		g.Row(format.PodName(pod.Namespace, pod.Pod), faultsText(r), r.SoleKeys, inUse,
+			fractionText(r.BlocksAsked, r.BlocksDue),
 			fractionText(r.BlocksLanded, r.BlocksSigned), fractionText(r.SyncAsked, r.SyncDue),
 			fractionText(r.Votes-r.WrongHead-r.WrongTarget, r.Votes))
 	}

@@ -116,11 +116,11 @@ func (c *epochChart) measure() {
 		c.labels = append(c.labels, label)
 		c.labelWidth = max(c.labelWidth, uniseg.StringWidth(label))
 	}
-	room := c.Width - c.labelWidth - c.healthWidth - 2*ColumnGap
-	if room-c.keysWidth < min(epochs, fewestEpochs) {
+	widthLeft := c.Width - c.labelWidth - c.healthWidth - 2*ColumnGap
+	if widthLeft-c.keysWidth < min(epochs, fewestEpochs) {
 		c.keysWidth = 0
 	}
-	c.shown = min(epochs, max(room-c.keysWidth, 1))
+	c.shown = min(epochs, max(widthLeft-c.keysWidth, 1))
 	c.skipped = epochs - c.shown
 }
 
@@ -136,7 +136,7 @@ func (c *epochChart) name(row wire.EpochRow, withNamespace bool) string {
 	case row.Object.Kind == wire.ObjectKindPool:
 		name = "pool " + name
 	case withNamespace:
-		name = row.Object.Namespace + "/" + name
+		name = format.PodName(row.Object.Namespace, name)
 	}
 	if c.hasBothSources() && row.Source == wire.EpochSourceSigned {
 		name += signedOnly
@@ -254,20 +254,20 @@ func (c *epochChart) health(o wire.ObjectHealth) string {
 
 // legend explains the marks that the cells have used.
 func (c *epochChart) legend() (lines []string) {
-	room := 0
+	widthLeft := 0
 	for _, m := range allMarks {
 		if !c.used[m] {
 			continue
 		}
 		entry := c.Paint(m.style, c.unicodeOrASCII(m.unicode, m.ascii)) + " " + m.meaning
 		width := len("# " + m.meaning)
-		if room < ColumnGap+width {
+		if widthLeft < ColumnGap+width {
 			lines = append(lines, entry)
-			room = c.Width - width
+			widthLeft = c.Width - width
 			continue
 		}
 		lines[len(lines)-1] += Padded("", ColumnGap) + entry
-		room -= ColumnGap + width
+		widthLeft -= ColumnGap + width
 	}
 	return lines
 }

@@ -118,7 +118,7 @@ func TestFaultsOfNodes(t *testing.T) { //nolint:tparallel // one cluster, one af
 
 // A node that cannot store the new cluster stops, and bootstraps it after a restart with a working
 // disk.
-func TestFoundingWithoutADisk(t *testing.T) {
+func TestBootstrapWithoutADisk(t *testing.T) {
 	t.Parallel()
 	s := startCluster(t, nil)
 	for i := range 3 {

@@ -100,8 +100,11 @@ func (c *dutyContext) movedSince(k *fsmpb.Key, slot uint64) bool {
 // wasInImportQuarantine reports whether, in the given slot, the key was still in the quarantine
 // that follows its import. The cluster is not responsible for the key's duties in such a slot.
 func (c *dutyContext) wasInImportQuarantine(k *fsmpb.Key, slot uint64) bool {
+	if !fsm.IsFromOutside(k) {
+		return false
+	}
 	restoredAt := c.view.Meta().GetRestore().GetConfirmedWallMs()
-	importedSinceRestore := fsm.IsFromOutside(k) && k.GetProvenWallMs() > restoredAt
+	importedSinceRestore := k.GetProvenWallMs() > restoredAt
 	return importedSinceRestore && c.past.freed[string(k.GetPubkey())].After(c.clock.TimeOf(slot))
 }
 
