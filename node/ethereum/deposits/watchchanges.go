@@ -37,9 +37,8 @@ func (it *depositIteration) watchChanges(ctx context.Context) error {
 	return nil
 }
 
-// outcomeOf returns the outcome of a stake change, or nil if the
-// outcome is not final yet. It is called once the chain has included some transaction with the
-// change's nonce.
+// outcomeOf returns the outcome of a stake change, or nil if the outcome is not final yet. It is
+// called once the chain has included some transaction with the change's nonce.
 func (it *depositIteration) outcomeOf(ctx context.Context, s *fsmpb.StakeChange) (*fsmpb.FinishStakeChange, error) {
 	receipts := make([]*chain.Receipt, len(s.GetAttempts()))
 	calls := make([]rpc.BatchElem, len(receipts))

@@ -268,8 +268,7 @@ const (
 	selectionUrgency
 	// voteUrgency is the urgency of an attestation, an aggregate or a committee message.
 	voteUrgency
-	// lowestUrgency applies to messages that are not needed in the
-	// current slot.
+	// lowestUrgency applies to messages that are not needed in the current slot.
 	lowestUrgency
 	urgencyCount
 )
