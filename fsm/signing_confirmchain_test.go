@@ -63,7 +63,9 @@ func TestConfirmationIsRefusedDuringARestoreAlsoInADryRun(t *testing.T) {
 
 func TestConfirmationCoversOnlyTheSelectedKeysThatAreNotRetired(t *testing.T) {
 	t.Parallel()
-	inDefault, inOther, retired := pubkey(101), pubkey(102), pubkey(103)
+	inDefault := pubkey(101)
+	inOther := pubkey(102)
+	retired := pubkey(103)
 	for name, test := range map[string]struct {
 		change func(*fsmpb.ConfirmChain)
 		want   [][]byte

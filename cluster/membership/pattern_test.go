@@ -13,9 +13,9 @@ func TestPattern(t *testing.T) {
 	t.Parallel()
 	pods := "ks-0=ks-0.peers.ns.svc:1 ks-1=ks-1.peers.ns.svc:1"
 	for name, tc := range map[string]struct {
-		founders string
-		fits     string // one more
-		not      string // and others that do not
+		initialMembers string
+		fits           string // one more
+		not            string // and others that do not
 	}{
 		"pods": {
 			pods, "ks-3=ks-3.peers.ns.svc:1",
@@ -42,9 +42,9 @@ func TestPattern(t *testing.T) {
 				}
 				return list
 			}
-			p := PatternOf(read(tc.founders))
+			p := PatternOf(read(tc.initialMembers))
 			require.Equal(t, tc.fits != "", p.valid)
-			for _, node := range append(read(tc.fits), read(tc.founders)...) {
+			for _, node := range append(read(tc.fits), read(tc.initialMembers)...) {
 				require.Equal(t, p.valid, p.Matches(node), "%+v", node)
 				host, _, _ := strings.Cut(node.Raft, ":")
 				require.Equal(t, p.valid, p.MatchesHost(host), "%+v", node)

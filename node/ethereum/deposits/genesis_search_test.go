@@ -156,7 +156,8 @@ func TestNewLeaderDoesNotAdoptGenesisValidatorsAgain(t *testing.T) {
 // One lookup has the last key of the first range and the first key of the second.
 func TestGenesisSearchSkipsTheIndexesBetweenTwoStartIndexes(t *testing.T) {
 	t.Parallel()
-	const first, second = 50_000_001, 60_000_001
+	const first = 50_000_001
+	const second = 60_000_001
 	g := newGenesisScene(freshScene(t, chaintest.NewChain(t), 1), first+wideGap-1, second)
 	g.cfg.StartIndexes = []uint64{first, second}
 	g.search(g.controller(), g.Begin())
