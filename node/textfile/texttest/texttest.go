@@ -52,7 +52,7 @@ func File(t testing.TB, content string) string {
 
 // Broken puts these recognizable secrets into its files, and Leaks searches for them.
 const (
-	markerSecret = "Zq7xKw9vJm3pRt5yHn8bLc2d"
+	markerSecret = "Zq7xKw9vJm3pRt5yHn8bLc2d" //nolint:gosec // made up
 	markerNumber = "9182736455463728190918273645"
 )
 
