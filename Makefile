@@ -24,6 +24,8 @@ GOLANGCI := go tool -modfile=scripts/tools/golangci-lint/go.mod golangci-lint
 
 # The build tags of all tests that are asked for.
 TEST_TAGS := integration,e2e,devnet,manyclouds,record,broken
+# Without these tags, the linter would take the helpers of the long tests for unused.
+LINT_TAGS := integration,e2e,devnet,broken
 
 .PHONY: help
 help: ## list the targets
@@ -72,7 +74,7 @@ lint: setup ## check scripts, generated code, go.mod, style and architecture; ve
 	@go run ./scripts/onestep .
 	@go run ./scripts/wrap --check .
 	@echo "linting (first run: several minutes to compile the linter)"
-	@$(GOLANGCI) run --build-tags integration,e2e,devnet,broken
+	@$(GOLANGCI) run --build-tags $(LINT_TAGS)
 	@$(GOLANGCI) run --build-tags failpoints ./node/failpoint/...
 	@go vet -tags $(TEST_TAGS) ./...
 	@go run ./scripts/typecheck darwin/arm64 ./...
@@ -94,7 +96,7 @@ fix: setup ## format, wrap wide lines, apply the linter's corrections, tidy go.m
 	@$(GOLANGCI) fmt
 	@go run ./scripts/wrap .
 	@go mod tidy
-	@$(GOLANGCI) run --fix
+	@$(GOLANGCI) run --build-tags $(LINT_TAGS) --fix
 
 .PHONY: freeze
 freeze: setup ## on a commit that is being released: record its interfaces, which must work from then on
