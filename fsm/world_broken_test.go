@@ -33,7 +33,7 @@ var brokenRules = map[string]brokenRule{
 	"doubtful payments wait":  {"restore_rewind.go", "w.holdDoubtfulPayments(backup, old)", ""},
 	"unpaid orders wait":      {"restore_hold.go", "poolsWithOrders(backup)", "nil"},
 	"the flag holds payments": {"restore_confirm.go", "c.GetHoldDeposits()", "false"},
-	"holds carry over":        {"restore_hold.go", "old.meta.GetRestore().GetHoldReasons()", "nil"},
+	"holds carry over":        {"restore_hold.go", "old.meta.GetRestore().GetHoldReasons()", "[]string(nil)"},
 	"orders are corrected":    {"pool_terms.go", "k.Origin = originIn(p)", ""},
 	"keystores carry over":    {"restore_rewind.go", "w.carryKeystores(backup, old)", ""},
 
