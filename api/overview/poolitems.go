@@ -86,7 +86,7 @@ func (ov *fullOverview) poolItems(view *fsm.View, epoch time.Duration) (items []
 		}
 		if isStarting(view, c.Pool) {
 			// Grace periods are tracked by kind, object and title (see itemKey). Changing the title
-			// gives the start a timer of its own, so the normal, shorter grace period begins anew
+			// gives the start a timer of its own, so the normal, shorter grace period restarts
 			// once the pods have started.
 			it.title += " yet"
 			it.grace += beacon.SettlingEpochs * epoch
