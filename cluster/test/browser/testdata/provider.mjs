@@ -6,6 +6,11 @@ import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { createServer } from "node:http";
 import Provider from "oidc-provider";
+import { setStorage } from "oidc-provider/lib/adapters/memory_adapter.js";
+
+// By default, the provider drops records once 1,000 to 2,000 newer ones exist. A few hundred
+// sign-ins would then end the session of whoever came first.
+setStorage(new Map());
 
 const server = createServer().listen(0, "127.0.0.1");
 await once(server, "listening");
