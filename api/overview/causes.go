@@ -110,9 +110,9 @@ func (f *causeFacts) dropImpossibleItems(items []item) []item {
 
 // applyCauses explains the items that are due. It removes no item. An item is only hidden from the
 // callers who see its stand-in, which is the critical item of its cause.
-func (f *causeFacts) applyCauses() {
+func (f *causeFacts) applyCauses(possible []cause) {
 	sentences := make(map[*item][]string)
-	for _, c := range causes {
+	for _, c := range possible {
 		if c.find == nil {
 			continue
 		}

@@ -91,7 +91,7 @@ func (s *scene) list(raised item, c access.Caller) *wire.AttentionItem {
 	raised.visibleToLimited = allCallers
 	s.items = s.service.itemsPastGrace(s.at, s.dropImpossibleItems(append(s.own, raised)))
 	s.lastOutage.record(s.outageItem(), s.at)
-	s.applyCauses()
+	s.applyCauses(causes)
 	for _, it := range s.service.Attention(c).Items {
 		if it.Code == raised.kind.Code() && it.Object == raised.object {
 			return &it
@@ -407,4 +407,19 @@ func TestEarlierItemIsNotSummedUpInAHiddenOne(t *testing.T) {
 	earlier := item{kind: attention.DutiesMissed, object: "ns/all", since: s.genesis, summedUpFor: hasPool("all")}
 	require.NotNil(t, s.list(earlier, access.Caller{}))
 	require.Zero(t, s.series(t, attention.PoolStopped))
+}
+
+func TestOnlyACriticalItemStandsInForAnother(t *testing.T) {
+	t.Parallel()
+	for _, kind := range attention.All() {
+		s := newScene()
+		s.items = []item{{kind: attention.DutiesMissed}, {kind: kind}}
+		missed := &s.items[0]
+		explain := func(*item) explanation { return explanation{sentence: "It has a cause.", standIn: &s.items[1]} }
+		s.applyCauses([]cause{{explains: notAttesting, find: func(*causeFacts) explainer { return explain }}})
+
+		isCritical := kind.Severity() == wire.SeverityCritical
+		require.Equal(t, isCritical, missed.hasStandIn(&access.Caller{}), kind.Code())
+		require.Contains(t, missed.action, "It has a cause.", kind.Code())
+	}
 }

@@ -84,7 +84,7 @@ func (b *gridBuilder) awaitChain(cells []wire.EpochCell) {
 }
 
 func (b *gridBuilder) cellsOfKey(c *access.Caller, k *fsmpb.Key) []wire.EpochCell {
-	if k == nil {
+	if k == nil { // The row was made from another view of the state, which had the key.
 		return b.signedCells(nil)
 	}
 	a := b.view.Allocation(k.GetHolder().GetNamespace(), k.GetHolder().GetName())

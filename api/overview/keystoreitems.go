@@ -29,7 +29,8 @@ func (ov *fullOverview) keystoreSourceItems(view *fsm.View, epoch time.Duration)
 	highest := view.EverJustified()
 	// The recorded epoch can be ahead of chain.Justified for harmless reasons: the latter is
 	// refreshed less often, and comes from a single beacon node, which may lag. A higher record
-	// therefore matters only if that node's chain has stopped justifying.
+	// therefore matters only if that node's chain has stopped justifying. The first
+	// comparison is only a shortcut: without a higher record, the scan below would find no pod.
 	if highest <= chain.Justified || chain.Head <= chain.Justified+justifyingEpochs {
 		return nil
 	}

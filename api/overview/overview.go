@@ -200,7 +200,7 @@ func (s *Service) currentOverview(maxAge time.Duration) *fullOverview {
 	)
 	next.items = s.itemsPastGrace(now, facts.dropImpossibleItems(items))
 	s.outage.record(next.outageItem(), now)
-	facts.applyCauses()
+	facts.applyCauses(causes)
 	next.itemsByObject = next.indexItems(view)
 	next.resultsReuse = next.resultsLifetime()
 	s.last = next

@@ -2,9 +2,13 @@ package overview
 
 import (
 	"bytes"
+	"crypto/sha256"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/access"
@@ -63,6 +67,43 @@ func TestKeyWithoutAPodTakesNoResultsFromItsPool(t *testing.T) {
 	free := importFreeKey(s.state, 2)
 	s.view = s.state.View()
 	require.Zero(t, s.doneEpochs(&access.Caller{Role: access.RoleViewer}, free, s.at))
+}
+
+func TestGridLooksNothingUpForAnUnknownKey(t *testing.T) {
+	t.Parallel()
+	withoutState := &gridBuilder{first: 93, present: 94}
+	var cells []wire.EpochCell
+	require.NotPanics(t, func() { cells = withoutState.cellsOfKey(&access.Caller{Role: access.RoleViewer}, nil) })
+	require.Equal(t, []wire.EpochCell{{State: wire.EpochStateUnknown}, {State: wire.EpochStateUnknown}}, cells)
+}
+
+// admitPod returns the caller of a token for the pod ns/files and one pool. Unlike the result of
+// [tokenOfPod], it can look up the pools of keys.
+func (s *scene) admitPod(t *testing.T, pool string) *access.Caller {
+	t.Helper()
+	token, _ := access.NewToken()
+	hash := sha256.Sum256([]byte(token))
+	s.state.Must(fsmpb.NewCommand(&fsmpb.CreateToken{Token: &fsmpb.Token{
+		Name: pool, Role: string(access.RolePod), Sha256: hash[:],
+		Namespaces: []string{"ns"}, Pod: "files", MaxKeys: 1, Pools: []string{pool},
+	}}))
+	gate, err := access.NewGate(access.Config{}, s.state.View, prometheus.NewRegistry())
+	require.NoError(t, err)
+	request := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil)
+	request.Header.Set("Authorization", "Bearer "+token)
+	caller, err := gate.Admit(request, access.Rule{Roles: []access.Role{access.RolePod}}, false)
+	require.NoError(t, err)
+	return &caller
+}
+
+func TestPodDoesNotListItsKeyWithATokenForAnotherPool(t *testing.T) {
+	t.Parallel()
+	s := newScene()
+	key := s.view.Key(s.view.Allocation("ns", "files").GetKeys()[0])
+	for pool, isListed := range map[string]bool{"default": true, "other": false} {
+		e := &healthEvaluator{service: s.service, view: s.view, caller: s.admitPod(t, pool)}
+		require.Equal(t, isListed, e.listsKey(key), pool)
+	}
 }
 
 // waitInNamespace gives a key to the pod "waits" of the namespace, and makes it wait for the chain.

@@ -6,11 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -69,6 +71,38 @@ func TestCallerSeesThePresentEpochOfAKeyThatItsPodJustGot(t *testing.T) {
 		h.signed(a, 100*32)
 		row := h.grid("?key="+a.Keys[0], h.viewerOf("default")).Rows[0]
 		require.Equal(h, "unknown done:signed", lastCells(row, 2))
+	})
+}
+
+func TestKeyWithoutAPodDoesNotBelongToTheEmptyNamespace(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		h.withChainClock(noSummary)
+		h.keepEpochs(h.cfg.Overview.Genesis, mainnetEpoch)
+		a := h.remoteKeys("web", "u1", 1)
+		h.signed(a, 100*32)
+		pubkeys := h.node.View().Allocation("default", "web").GetKeys()
+		released := h.release("default", "web", a.Fence, "&podUid=u1&confirmStopped=true")
+		require.Equal(h, http.StatusNoContent, released.Code)
+		// Every caller may list a retired key, so only the grid's own check hides its epochs.
+		h.node.Must(fsmpb.NewCommand(&fsmpb.RetireKeys{
+			Pubkeys: pubkeys, Reason: "operator", Detail: "x", Force: true,
+		}))
+
+		// No credential can be limited to the empty namespace, so the test asks the service itself.
+		cfg := h.cfg.Overview
+		gate, err := access.NewGate(access.Config{}, h.node.View, prometheus.NewRegistry())
+		require.NoError(h, err)
+		cfg.Gate = gate
+		service, err := overview.New(cfg, httpserver.Config{Node: h.node, Registry: prometheus.NewRegistry()})
+		require.NoError(h, err)
+		presentCell := func(namespaces ...string) string {
+			viewer := access.Caller{Role: access.RoleViewer, Namespaces: namespaces}
+			grid := service.Grid(viewer, overview.Filter{Key: pubkeys[0]}, 0)
+			return lastCells(grid.Rows[0], 1)
+		}
+		require.Equal(h, "done:signed", presentCell())
+		require.Equal(h, "unknown", presentCell(""))
 	})
 }
 
