@@ -1,6 +1,8 @@
 package membership
 
 import (
+	"context"
+	"net/netip"
 	"syscall"
 	"testing"
 
@@ -28,5 +30,29 @@ func TestFounderThatNeverUsesTheSearchListProvesNothingAboutIt(t *testing.T) {
 	} {
 		p := &peerProtocol{resolver: wildcardDNS{host + ".": "192.0.2.1"}}
 		require.Equal(t, proves, p.hasFullName(t.Context(), Peer{Raft: host + ":1"}), host)
+	}
+}
+
+// partialDNS fails the lookup of one name, but returns that name's addresses with the error.
+type partialDNS struct {
+	wildcardDNS
+
+	failing string
+}
+
+func (d partialDNS) LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error) {
+	addresses, err := d.wildcardDNS.LookupNetIP(ctx, network, host)
+	if host == d.failing {
+		return addresses, errNoDNS
+	}
+	return addresses, err
+}
+
+func TestFailedLookupProvesNothingAboutTheSearchList(t *testing.T) {
+	t.Parallel()
+	dns := wildcardDNS{"ks-0.peers.": "192.0.2.1"}
+	for failing, proves := range map[string]bool{"ks-0.peers.": false, "ks-0.peers": false, "ks-1.peers": true} {
+		p := &peerProtocol{resolver: partialDNS{wildcardDNS: dns, failing: failing}}
+		require.Equal(t, proves, p.hasFullName(t.Context(), Peer{Raft: "ks-0.peers:1"}), failing)
 	}
 }

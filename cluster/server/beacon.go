@@ -60,8 +60,8 @@ func (o *options) beaconConfig() (beacon.Config, error) {
 		cfg.Every = customNetworkInterval
 		cfg.GenesisTime = o.deposits.customGenesisTime()
 	}
-	if chain, err := o.deposits.beaconChain(); err == nil && chain != nil {
-		// Invalid flags are reported where they are used.
+	// Invalid flags give no chain. They are reported where they are used.
+	if chain, _ := o.deposits.beaconChain(); chain != nil {
 		cfg.Network.GenesisValidatorsRoot = chain.GenesisValidatorsRoot
 	}
 	if err := cfg.Check(); err != nil {

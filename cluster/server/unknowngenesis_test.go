@@ -1,6 +1,7 @@
 package server
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/spf13/pflag"
@@ -31,4 +32,18 @@ func TestBeaconNodeIsComparedWithNoRootWhileTheGenesisIsUnknown(t *testing.T) {
 	config, err := o.beaconConfig()
 	require.NoError(t, err)
 	require.Zero(t, config.Network.GenesisValidatorsRoot)
+}
+
+func TestBeaconNodeIsComparedWithNoRootFromInvalidFlags(t *testing.T) {
+	t.Parallel()
+	for genesisTime, isValid := range map[string]bool{"1": true, "0": false} {
+		o := customNetworkWith(t, "--beacon-api=http://127.0.0.1:1", "--chain-id=32382",
+			"--fork-version=0x10000038",
+			"--deposit-contract=0x00000000219ab540356cbb839cbe05303d7705fa",
+			"--genesis-validators-root=0x"+strings.Repeat("ab", 32), "--genesis-time="+genesisTime)
+		config, err := o.beaconConfig()
+		require.NoError(t, err)
+		hasRoot := config.Network.GenesisValidatorsRoot != [32]byte{}
+		require.Equal(t, isValid, hasRoot, "--genesis-time=%s", genesisTime)
+	}
 }

@@ -36,8 +36,11 @@ func AddNodeHosts(ctx context.Context, secrets Patcher, p Plan, now time.Time, o
 
 func (r renewer) addHosts(ctx context.Context, c certificate, hosts []string) error {
 	secret, err := r.get(ctx, c.secret)
-	if err != nil || secret == nil {
+	if err != nil {
 		return err
+	}
+	if secret == nil {
+		return nil
 	}
 	leaf, err := leafOf(secret)
 	if err != nil {

@@ -58,3 +58,13 @@ func TestAddingNamesIsRepeatedOnlyIfThatCanHelp(t *testing.T) {
 	_, err = addWith(apierrors.NewServiceUnavailable("down"))
 	require.Error(t, err)
 }
+
+func TestUnreadableCertificateIsNotTakenForAMissingOne(t *testing.T) {
+	t.Parallel()
+	in := install(t, plan())
+	failure := apierrors.NewServiceUnavailable("down")
+	in.api.PrependReactor("get", "secrets", func(clienttesting.Action) (bool, runtime.Object, error) {
+		return true, nil, failure
+	})
+	require.ErrorIs(t, AddNodeHosts(t.Context(), in, in.plan, now, io.Discard), failure)
+}
