@@ -152,7 +152,8 @@ func (w clusterTxn) checkSignedRoot(root []byte) *Refusal {
 }
 
 // noteSignedRoot records the genesis validators root of an allowed signature, unless a root is
-// already recorded.
+// already recorded. That root is the same one ([clusterTxn.checkSignedRoot]), so the exception only
+// saves a copy.
 func (w clusterTxn) noteSignedRoot(root []byte) {
 	if was := w.meta.GetNetwork(); len(root) > 0 && len(was.GetGenesisValidatorsRoot()) == 0 {
 		w.meta.Network = copyNetwork(was)

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -83,4 +84,37 @@ func TestNothingIsSignedForARootOfTheWrongLength(t *testing.T) {
 		PresentSlot: 320, SlotsPerEpoch: 32, Requests: []*fsmpb.SigningRequest{request},
 		GenesisValidatorsRoot: hash32(1)[:31],
 	})
+}
+
+// Every member must store the same bytes, and a copy of the network would lack such a field.
+func TestNetworkThatGetsNoGenesisTimeAddedKeepsItsUnknownFields(t *testing.T) {
+	t.Parallel()
+	unknown := protowire.AppendTag(nil, 1000, protowire.VarintType)
+	unknown = protowire.AppendVarint(unknown, 1)
+	for name, seconds := range map[string]uint64{"both have the time": 100, "neither has a time": 0} {
+		r := newReplica(t)
+		set := &fsmpb.Network{ChainId: 1, GenesisTime: seconds}
+		r.ok(&fsmpb.SetNetwork{Network: set})
+		set.ProtoReflect().SetUnknown(unknown)
+		r.ok(&fsmpb.SetNetwork{Network: set})
+		require.True(t, proto.Equal(set, r.View().Meta().GetNetwork()), name)
+	}
+}
+
+func TestSignatureDoesNotCopyANetworkThatHasItsRoot(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	keys := r.unused(1)
+	pod := testPod("p", "1")
+	r.ok(&fsmpb.AllocateToSigner{Pod: pod, Keys: 1})
+	r.ok(&fsmpb.SetNetwork{Network: &fsmpb.Network{GenesisValidatorsRoot: hash32(1)}})
+	recorded := r.View().Meta().GetNetwork()
+	request := proposal(320, 1)
+	request.Signers = []*fsmpb.KeysOfPod{{Pod: pod, Pubkeys: keys}}
+	decisions := r.ok(&fsmpb.DecideSignatures{
+		PresentSlot: 320, SlotsPerEpoch: 32, Requests: []*fsmpb.SigningRequest{request},
+		GenesisValidatorsRoot: hash32(1),
+	})
+	require.Equal(t, SignatureDecisions{nil}, decisions)
+	require.Same(t, recorded, r.View().Meta().GetNetwork())
 }

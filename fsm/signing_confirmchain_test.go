@@ -120,6 +120,21 @@ func TestConfirmationForAQuarantinedKeyEndsIfItsSignerHadNotStopped(t *testing.T
 	require.Nil(t, r.View().SigningHistory(key).GetSourceBound())
 }
 
+// No command leads to this state, because a key loses its proof when its quarantine ends.
+func TestConfirmationLeavesOutAKeystoreEvenIfItsKeyHasAProof(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	key := pubkey(101)
+	r.importStopped(key, false)
+	r.ask("p", "1", 1)
+	k := copyKey(r.View().Key(key))
+	k.Proof = proof()
+	r.plantKey(k)
+	counts, refusal := r.View().ForeseeConfirmation(confirmationOf(key), r.wall)
+	require.Nil(t, refusal)
+	require.Equal(t, ChainConfirmed{LeftOut: 1}, counts)
+}
+
 func TestNewKeyNeedsAConfirmationOnlyIfAHistoryWasImportedForIt(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
@@ -149,4 +164,41 @@ func TestAnotherGenesisKeepsAConfirmationOfLevel11(t *testing.T) {
 	r.ok(confirmationOf(key))
 	r.ok(&fsmpb.SetNetwork{Network: &fsmpb.Network{GenesisTime: 200}})
 	require.NotNil(t, r.View().SigningHistory(key).GetSourceBound())
+}
+
+// confirmedOnAnotherNetwork returns a key whose chain was confirmed with a head in epoch 30, before
+// an admin set another genesis.
+func confirmedOnAnotherNetwork(t *testing.T, level uint32, justified uint64) (*replica, []byte) {
+	t.Helper()
+	r, key := movedIn(t, level, 0, nil)
+	r.ok(&fsmpb.SetNetwork{Network: &fsmpb.Network{GenesisValidatorsRoot: hash32(1)}})
+	c := confirmationOf(key)
+	c.JustifiedEpoch = justified
+	require.Equal(t, ChainConfirmed{Lowered: 1}, r.ok(c))
+	r.ok(&fsmpb.SetNetwork{Network: &fsmpb.Network{GenesisValidatorsRoot: hash32(2)}})
+	return r, key
+}
+
+func TestConfirmationOnAnotherNetworkBlocksNoKey(t *testing.T) {
+	t.Parallel()
+	for _, level := range []uint32{GenesisLevel, FeatureLevel} {
+		r, key := confirmedOnAnotherNetwork(t, level, 25)
+		require.NotNil(t, attestAt(r, key, 10*32, 9))
+		require.EqualValues(t, 9, LowestSource(r.View().SigningHistory(key)), "level %d", level)
+
+		r.ok(&fsmpb.ConfirmChain{All: true, JustifiedEpoch: 3, HeadSlot: 11 * 32, SlotsPerEpoch: 32})
+		require.Nil(t, attestAt(r, key, 11*32, 3), "level %d", level)
+	}
+}
+
+// This decision is unsafe, but released. If the former signer has voted from epoch 19 to 20 on the
+// new network, the vote from 5 to 21 surrounds that vote.
+func TestConfirmationOnAnotherNetworkLowersAWatermarkUpToItsHeadAtLevel11(t *testing.T) {
+	t.Parallel()
+	for epoch, wantSigned := range map[uint64]bool{20: true, 31: false} {
+		r, key := confirmedOnAnotherNetwork(t, GenesisLevel, 5)
+		require.NotNil(t, attestAt(r, key, epoch*32, 5), "the watermark still covers its own epoch")
+		isSigned := attestAt(r, key, (epoch+1)*32, 5) == nil
+		require.Equal(t, wantSigned, isSigned, "watermark in epoch %d", epoch)
+	}
 }

@@ -54,13 +54,14 @@ func (v *View) EverJustified() uint64 {
 func (v *View) OutsideSource(pubkey []byte) uint64 {
 	former := v.Meta().GetFormerJustified()
 	if former == 0 {
-		return 0
+		return 0 // This shortcut saves two lookups for each key.
 	}
 	h := v.SigningHistory(pubkey)
 	if bound := h.GetOutsideBound(); bound != nil {
 		return min(former, bound.GetJustifiedEpoch())
 	}
-	// A restore loses what the cluster knew about the key's signers.
+	// A restore loses what the cluster knew about the key's signers. The Restored flag is a second
+	// line of defense: a key with that flag is imported, adopted, or derived before the restore.
 	k := v.Key(pubkey)
 	restored := k.GetRestored() || k.GetIndex() < v.Meta().GetRestore().GetNextIndex()
 	if IsImportedOrAdopted(k) || restored || h.GetWasOutside() {

@@ -64,3 +64,26 @@ func TestConfirmationForKeystoresThatLowersNothingAcceptsAnOldHead(t *testing.T)
 	r.ok(justifiedAt(20))
 	require.Equal(t, ChainConfirmed{HighestJustified: 20}, r.ok(keystoresAt(20, 29)))
 }
+
+// No command leads to this state, because the cluster derives no key while a restore is open.
+func TestFormerRecordHoldsForARestoredKeyWhateverItsIndex(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	key := r.unused(1)[0]
+	r.lowerJustified()
+	r.restoreBackup("a", snapshot(t, r.View()), 1000)
+	for restored, want := range map[bool]uint64{true: 20, false: 0} {
+		k := copyKey(r.View().Key(key))
+		k.Index = r.View().Meta().GetRestore().GetNextIndex()
+		k.Restored = restored
+		r.plantKey(k)
+		require.Equal(t, want, r.View().OutsideSource(key), "restored: %t", restored)
+	}
+}
+
+// plantKey stores a key without a command, and without checking the invariants.
+func (r *replica) plantKey(k *fsmpb.Key) {
+	txn := r.store.Load().db.Txn(true)
+	mustInsert(txn, tableKeys, k)
+	txn.Commit()
+}
