@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -15,6 +17,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/chaintest"
 	"github.com/keysteward/keysteward/node/ethereum/statetest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/test/logtest"
 )
 
 // genesisScene is a scene whose public keys begin with their index, so that a search derives
@@ -143,6 +146,35 @@ func TestGenesisSearchSkipsNoKeyAfterAFailure(t *testing.T) {
 
 	g.search(d, leader)
 	g.requireAllAdopted()
+}
+
+func TestFailedGenesisLookupOfWaitingKeysIsReported(t *testing.T) {
+	t.Parallel()
+	for name, addKeys := range map[string]func(*scene){
+		"offered":  func(s *scene) { (&youngNetwork{scene: s}).offer(1) },
+		"imported": func(s *scene) { s.importKeys(70, 71) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			g := newGenesisScene(newScene(t, chaintest.NewChain(t), 1))
+			g.lookupErr = errors.New("down")
+			it := &depositIteration{Controller: g.controller(), session: g.Begin()}
+			require.NoError(t, it.watchGenesis(t.Context()), "nothing else is looked up")
+
+			addKeys(g.scene)
+			it.session = g.Begin()
+			require.ErrorIs(t, it.watchGenesis(t.Context()), g.lookupErr)
+		})
+	}
+}
+
+func TestEndOfTheGenesisSearchIsLoggedOnce(t *testing.T) {
+	t.Parallel()
+	g := newGenesisScene(freshScene(t, chaintest.NewChain(t), 1))
+	log := &logtest.Log{}
+	g.cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
+	g.search(g.controller(), g.Begin())
+	require.Equal(t, 1, strings.Count(log.String(), "searched for genesis validators"))
 }
 
 func TestNewLeaderDoesNotAdoptGenesisValidatorsAgain(t *testing.T) {
