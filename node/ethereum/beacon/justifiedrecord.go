@@ -66,6 +66,7 @@ func (r *JustifiedRecorder) recordVoteSources(ctx context.Context, s Session, c 
 	answered := func(err error) bool { return err == nil || errors.Is(err, beaconapi.ErrOptimistic) }
 	// The head is read first, so that the checkpoints are at least as new as the head.
 	head, _, headErr := c.Header(ctx, beaconapi.StateHead)
+	// Skipping a failed request is only a shortcut: its epoch is 0, which raises nothing.
 	if justified, _, err := c.Checkpoints(ctx); answered(err) {
 		if err := r.record(ctx, s, c, uint64(justified)); err != nil {
 			return err

@@ -19,8 +19,8 @@ const (
 func MayBeTestNetwork(n validator.Network) bool {
 	root := n.GenesisValidatorsRoot
 	hasRoot := func(name string) bool {
-		public, err := validator.NetworkByName(name)
-		return err == nil && public.GenesisValidatorsRoot == root
+		public, _ := validator.NetworkByName(name) // It knows every name of NetworkNames.
+		return public.GenesisValidatorsRoot == root
 	}
 	if root == [32]byte{} || slices.ContainsFunc(validator.NetworkNames(), hasRoot) {
 		return false
