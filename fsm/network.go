@@ -112,9 +112,7 @@ func (w clusterTxn) setNetwork(c *fsmpb.SetNetwork) Result {
 	}
 	otherRoot := rootsDiffer(was.GetGenesisValidatorsRoot(), n.GetGenesisValidatorsRoot())
 	if otherRoot || timesDiffer(was.GetGenesisTime(), n.GetGenesisTime()) {
-		// The recorded justified epochs were counted from another genesis.
-		w.meta.HighestJustified = 0
-		w.signing().forgetFormerJustified()
+		w.signing().forgetJustifiedEpochs()
 	}
 	if !proto.Equal(was, n) {
 		w.meta.Network = n

@@ -200,5 +200,11 @@ const (
 	mergedPausesKeepReasons rule = GenesisLevel
 )
 
-// A signing history says whether its key has had a signer outside the cluster.
-const outsideSignersAreNoted rule = SplitLevel
+// These rules came with [SplitLevel].
+const (
+	// A signing history says whether its key has had a signer outside the cluster.
+	outsideSignersAreNoted rule = SplitLevel
+	// Setting another genesis deletes the confirmations of the chain. Before, such a confirmation
+	// could lower a watermark on the new network.
+	confirmationsEndWithTheGenesis rule = SplitLevel
+)

@@ -191,6 +191,28 @@ func TestConfirmationOnAnotherNetworkBlocksNoKey(t *testing.T) {
 	}
 }
 
+// The vote from 5 to 21 would surround a former signer's vote from 19 to 20 on the new network.
+func TestAnotherGenesisEndsAConfirmation(t *testing.T) {
+	t.Parallel()
+	recorded := &fsmpb.Network{GenesisValidatorsRoot: hash32(1), GenesisTime: 100}
+	for name, test := range map[string]struct {
+		set        *fsmpb.Network
+		wantSigned bool
+	}{
+		"another root":     {&fsmpb.Network{GenesisValidatorsRoot: hash32(2)}, false},
+		"another time":     {&fsmpb.Network{GenesisTime: 200}, false},
+		"the same genesis": {&fsmpb.Network{ChainId: 1, GenesisValidatorsRoot: hash32(1)}, true},
+	} {
+		r, key := movedIn(t, FeatureLevel, 0, nil)
+		r.ok(&fsmpb.SetNetwork{Network: recorded})
+		r.ok(confirmationOf(key))
+		r.ok(&fsmpb.SetNetwork{Network: test.set})
+		require.NotNil(t, attestAt(r, key, 20*32, 5), "the watermark covers its own epoch")
+		isSigned := attestAt(r, key, 21*32, 5) == nil
+		require.Equal(t, test.wantSigned, isSigned, name)
+	}
+}
+
 // This decision is unsafe, but released. If the former signer has voted from epoch 19 to 20 on the
 // new network, the vote from 5 to 21 surrounds that vote.
 func TestConfirmationOnAnotherNetworkLowersAWatermarkUpToItsHeadAtLevel11(t *testing.T) {

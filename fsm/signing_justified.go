@@ -150,12 +150,15 @@ func (w signingTxn) planKeystoreConfirmation(c *fsmpb.ConfirmChain) (ChainConfir
 	return was, nil
 }
 
-// forgetFormerJustified deletes the former record, and the confirmations that limit it.
-func (w signingTxn) forgetFormerJustified() {
+// forgetJustifiedEpochs deletes the record, the former record and the stored confirmations, because
+// their epochs were counted from another genesis.
+func (w signingTxn) forgetJustifiedEpochs() {
+	w.meta.HighestJustified = 0
 	w.meta.FormerJustified = 0
+	if !w.follows(confirmationsEndWithTheGenesis) {
+		return
+	}
 	for _, h := range collectRows(rowsFrom[*fsmpb.SigningHistory](w.txn, tableSigningHistory, nil)) {
-		if h.GetOutsideBound() != nil {
-			w.dropSourceBound(h.GetPubkey())
-		}
+		w.dropSourceBound(h.GetPubkey())
 	}
 }

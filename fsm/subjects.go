@@ -68,7 +68,7 @@ type depositTxn struct{ *entryTxn }
 //
 //   - Custody, which keeps a pod to either keystores or the signer: checkCustody, beginCustody and
 //     rememberRemote.
-//   - The former record of justified epochs: noteOutsideSigner and forgetFormerJustified.
+//   - The former record of justified epochs: noteOutsideSigner and forgetJustifiedEpochs.
 //   - Pauses: pause, pauseOnSlashing, pauseForPod, forgetPod, and a key's mark of its own pause
 //     (hasOwnPause, markPausedKey, markPausedKeys).
 //   - Histories: signingHistory and dropSourceBound.
