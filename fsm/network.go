@@ -112,9 +112,15 @@ func (w clusterTxn) setNetwork(c *fsmpb.SetNetwork) Result {
 	}
 	otherRoot := rootsDiffer(was.GetGenesisValidatorsRoot(), n.GetGenesisValidatorsRoot())
 	if otherRoot || timesDiffer(was.GetGenesisTime(), n.GetGenesisTime()) {
-		w.signing().forgetJustifiedEpochs()
+		// The recorded justified epochs were counted from another genesis.
+		w.meta.HighestJustified = 0
+		w.meta.FormerJustified = 0
 	}
 	if !proto.Equal(was, n) {
+		// What was recorded may be incomplete, so any change may mean another chain.
+		if w.follows(confirmationsEndWithTheNetwork) {
+			w.signing().endConfirmations()
+		}
 		w.meta.Network = n
 		w.record(auditaction.NetworkSet, w.meta.GetClusterId(), DescribeNetwork(n)+"; before: "+DescribeNetwork(was))
 	}

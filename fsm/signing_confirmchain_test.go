@@ -192,25 +192,54 @@ func TestConfirmationOnAnotherNetworkBlocksNoKey(t *testing.T) {
 }
 
 // The vote from 5 to 21 would surround a former signer's vote from 19 to 20 on the new network.
-func TestAnotherGenesisEndsAConfirmation(t *testing.T) {
+func TestChangeOfTheNetworkEndsAConfirmation(t *testing.T) {
 	t.Parallel()
-	recorded := &fsmpb.Network{GenesisValidatorsRoot: hash32(1), GenesisTime: 100}
+	full := &fsmpb.Network{ChainId: 1, GenesisValidatorsRoot: hash32(1), GenesisTime: 100}
+	other := &fsmpb.Network{ChainId: 2, GenesisValidatorsRoot: hash32(2)}
 	for name, test := range map[string]struct {
-		set        *fsmpb.Network
+		was, set   *fsmpb.Network
 		wantSigned bool
 	}{
-		"another root":     {&fsmpb.Network{GenesisValidatorsRoot: hash32(2)}, false},
-		"another time":     {&fsmpb.Network{GenesisTime: 200}, false},
-		"the same genesis": {&fsmpb.Network{ChainId: 1, GenesisValidatorsRoot: hash32(1)}, true},
+		"another root":      {full, other, false},
+		"another time":      {full, &fsmpb.Network{GenesisTime: 200}, false},
+		"only a chain ID":   {full, &fsmpb.Network{ChainId: 2}, false},
+		"no root was known": {&fsmpb.Network{ChainId: 1}, other, false},
+		"nothing was known": {nil, other, false},
+		"no change":         {full, full, true},
 	} {
-		r, key := movedIn(t, FeatureLevel, 0, nil)
-		r.ok(&fsmpb.SetNetwork{Network: recorded})
-		r.ok(confirmationOf(key))
-		r.ok(&fsmpb.SetNetwork{Network: test.set})
-		require.NotNil(t, attestAt(r, key, 20*32, 5), "the watermark covers its own epoch")
-		isSigned := attestAt(r, key, 21*32, 5) == nil
-		require.Equal(t, test.wantSigned, isSigned, name)
+		for _, hasWatermark := range []bool{false, true} {
+			r, key := movedIn(t, FeatureLevel, 0, nil)
+			if test.was != nil {
+				r.ok(&fsmpb.SetNetwork{Network: test.was})
+			}
+			if hasWatermark {
+				require.NotNil(t, attestAt(r, key, 20*32, 5))
+			}
+			r.ok(confirmationOf(key))
+			r.ok(&fsmpb.SetNetwork{Network: test.set})
+			require.NotNil(t, attestAt(r, key, 20*32, 5), "the watermark covers its own epoch")
+			isSigned := attestAt(r, key, 21*32, 5) == nil
+			require.Equal(t, test.wantSigned, isSigned, "%s, watermark: %t", name, hasWatermark)
+
+			r.ok(confirmationOf(key))
+			require.Nil(t, attestAt(r, key, 22*32, 5), "%s: a new confirmation holds", name)
+		}
 	}
+}
+
+func TestChangeOfTheNetworkAssumesASourceOnlyForAWatermark(t *testing.T) {
+	t.Parallel()
+	change := &fsmpb.SetNetwork{Network: &fsmpb.Network{ChainId: 2}}
+
+	r, signed := movedIn(t, FeatureLevel, 20*32, nil)
+	require.Nil(t, attestAt(r, signed, 30*32, 15))
+	r.ok(change)
+	require.EqualValues(t, 15, LowestSource(r.View().SigningHistory(signed)))
+
+	history := &fsmpb.SigningHistory{Attestation: &fsmpb.SignedAttestation{Source: 5, Target: 20}}
+	r, imported := movedIn(t, FeatureLevel, 0, history)
+	r.ok(change)
+	require.EqualValues(t, 5, LowestSource(r.View().SigningHistory(imported)))
 }
 
 // This decision is unsafe, but released. If the former signer has voted from epoch 19 to 20 on the

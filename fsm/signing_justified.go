@@ -149,16 +149,3 @@ func (w signingTxn) planKeystoreConfirmation(c *fsmpb.ConfirmChain) (ChainConfir
 	}
 	return was, nil
 }
-
-// forgetJustifiedEpochs deletes the record, the former record and the stored confirmations, because
-// their epochs were counted from another genesis.
-func (w signingTxn) forgetJustifiedEpochs() {
-	w.meta.HighestJustified = 0
-	w.meta.FormerJustified = 0
-	if !w.follows(confirmationsEndWithTheGenesis) {
-		return
-	}
-	for _, h := range collectRows(rowsFrom[*fsmpb.SigningHistory](w.txn, tableSigningHistory, nil)) {
-		w.dropSourceBound(h.GetPubkey())
-	}
-}

@@ -3,6 +3,8 @@ package fsm
 import (
 	"cmp"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -267,6 +269,28 @@ func (w signingTxn) dropSourceBound(pubkey []byte) {
 		h.OutsideBound = nil
 		mustInsert(w.txn, tableSigningHistory, h)
 	}
+}
+
+// endConfirmations undoes the confirmations of all keys. What a key has signed since then stays.
+func (w signingTxn) endConfirmations() {
+	for _, h := range collectRows(rowsFrom[*fsmpb.SigningHistory](w.txn, tableSigningHistory, nil)) {
+		if next := withoutConfirmation(h); !proto.Equal(h, next) {
+			mustInsert(w.txn, tableSigningHistory, next)
+		}
+	}
+}
+
+// withoutConfirmation returns a history without its bounds. If the history ends in a watermark,
+// that assumes the highest possible source again.
+func withoutConfirmation(h *fsmpb.SigningHistory) *fsmpb.SigningHistory {
+	next := copyHistory(h)
+	next.OutsideBound = nil
+	last := h.GetAttestation()
+	endsInWatermark := !h.GetUnknown() && len(last.GetSigningRoot()) == 0
+	if endsInWatermark {
+		setAssumedSource(next, max(last.GetTarget(), 1)-1)
+	}
+	return next
 }
 
 // checkAssumedSources checks that only a watermark has an assumed source, and that only a history

@@ -68,10 +68,10 @@ type depositTxn struct{ *entryTxn }
 //
 //   - Custody, which keeps a pod to either keystores or the signer: checkCustody, beginCustody and
 //     rememberRemote.
-//   - The former record of justified epochs: noteOutsideSigner and forgetJustifiedEpochs.
+//   - The former record of justified epochs: noteOutsideSigner.
 //   - Pauses: pause, pauseOnSlashing, pauseForPod, forgetPod, and a key's mark of its own pause
 //     (hasOwnPause, markPausedKey, markPausedKeys).
-//   - Histories: signingHistory and dropSourceBound.
+//   - Histories: signingHistory, dropSourceBound and endConfirmations.
 //   - To restores: rewindHistories and resumeRemote.
 type signingTxn struct{ *entryTxn }
 

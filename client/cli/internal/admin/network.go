@@ -39,7 +39,7 @@ signs, pays and hands out nothing.
 Use this command only if that record is wrong. It moves nothing: keys that were paid for on
 the old network count as paid, and keep their signing histories. To go from a test network
 to mainnet, create a new cluster with a new seed. A network that was reset needs a new
-cluster too.
+cluster too. A change ends earlier confirmations by keys history confirm-chain.
 
 First restart all members with the flags of the right network: the leader refuses a network
 that contradicts its own flags. --genesis-time alone corrects only that time, which the
