@@ -2046,7 +2046,8 @@ paths:
         Replaces the record. Members whose flags contradict it sign, pay and hand out nothing.
         A network that contradicts the leader's flags is answered 409.
         Deposits and signing histories stay as they are. At least one field is required.
-        From feature level 12 on, a change ends the earlier confirmations of the chain.
+        From feature level 12 on, a change that may mean another genesis ends the confirmations
+        of the chain for the keys that have not attested since.
         `genesisTime` alone replaces only that time. Without it, the same network keeps its recorded time.
         Needs feature level 9, and 11 for `genesisTime`. Roles: admin.
       requestBody:

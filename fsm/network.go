@@ -73,6 +73,12 @@ func rootsDiffer(a, b []byte) bool { return len(a) > 0 && len(b) > 0 && !bytes.E
 
 func timesDiffer(a, b uint64) bool { return a != 0 && b != 0 && a != b }
 
+// haveSameGenesis is false if a root is unknown, because the networks may then differ.
+func haveSameGenesis(a, b *fsmpb.Network) bool {
+	sameRoot := isSameRoot(a.GetGenesisValidatorsRoot(), b.GetGenesisValidatorsRoot())
+	return sameRoot && !timesDiffer(a.GetGenesisTime(), b.GetGenesisTime())
+}
+
 // DescribeNetwork names what is known of a network. The text is part of audit records, so it must
 // never change.
 func DescribeNetwork(n *fsmpb.Network) string {
@@ -117,8 +123,7 @@ func (w clusterTxn) setNetwork(c *fsmpb.SetNetwork) Result {
 		w.meta.FormerJustified = 0
 	}
 	if !proto.Equal(was, n) {
-		// What was recorded may be incomplete, so any change may mean another chain.
-		if w.follows(confirmationsEndWithTheNetwork) {
+		if !haveSameGenesis(was, n) && w.follows(confirmationsEndWithTheNetwork) {
 			w.signing().endConfirmations()
 		}
 		w.meta.Network = n

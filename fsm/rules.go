@@ -204,7 +204,7 @@ const (
 const (
 	// A signing history says whether its key has had a signer outside the cluster.
 	outsideSignersAreNoted rule = SplitLevel
-	// Changing the recorded network ends the confirmations of the chain. Before, such a
-	// confirmation could lower a watermark on the new network.
+	// Setting a network that may have another genesis ends the confirmations of the chain. Before,
+	// such a confirmation could lower a watermark on the new network.
 	confirmationsEndWithTheNetwork rule = SplitLevel
 )

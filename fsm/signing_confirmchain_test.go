@@ -205,7 +205,8 @@ func TestChangeOfTheNetworkEndsAConfirmation(t *testing.T) {
 		"only a chain ID":   {full, &fsmpb.Network{ChainId: 2}, false},
 		"no root was known": {&fsmpb.Network{ChainId: 1}, other, false},
 		"nothing was known": {nil, other, false},
-		"no change":         {full, full, true},
+		"no change":         {&fsmpb.Network{ChainId: 1}, &fsmpb.Network{ChainId: 1}, true},
+		"only completed":    {&fsmpb.Network{GenesisValidatorsRoot: hash32(1)}, full, true},
 	} {
 		for _, hasWatermark := range []bool{false, true} {
 			r, key := movedIn(t, FeatureLevel, 0, nil)

@@ -39,7 +39,8 @@ signs, pays and hands out nothing.
 Use this command only if that record is wrong. It moves nothing: keys that were paid for on
 the old network count as paid, and keep their signing histories. To go from a test network
 to mainnet, create a new cluster with a new seed. A network that was reset needs a new
-cluster too. A change ends earlier confirmations by keys history confirm-chain.
+cluster too. From feature level 12 on, you may have to repeat keys history confirm-chain
+afterwards, for keys that have not attested since you ran it.
 
 First restart all members with the flags of the right network: the leader refuses a network
 that contradicts its own flags. --genesis-time alone corrects only that time, which the
