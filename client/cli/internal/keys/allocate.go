@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -19,7 +17,6 @@ import (
 	"github.com/keysteward/keysteward/client/interchange"
 	"github.com/keysteward/keysteward/client/internal/clientconfig"
 	"github.com/keysteward/keysteward/client/keystore"
-	"github.com/keysteward/keysteward/node/atomicfile"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -389,10 +386,6 @@ func warnOfHigherSource(cmd *cobra.Command, file wire.SlashingProtection) {
 		`see "Keys wait for the chain" in the runbook`, file.HighestJustifiedEpoch, file.JustifiedEpoch))
 }
 
-func (f *allocateFlags) importsIntoPrysm() bool {
-	return f.layout == string(keystore.Prysm) && f.slashingProtection != ""
-}
-
 // write writes the keystores to a folder.
 func (p keystoreSettings) write(
 	ctx context.Context, a *kit.App, dir string, set *client.KeySet, m *kit.Meter,
@@ -436,43 +429,4 @@ func (f *allocateFlags) writeProposer(cmd *cobra.Command, held wire.Allocation) 
 func (f *allocateFlags) explainLostKeys(err error) error {
 	return fmt.Errorf("%w: another pod may hold the keys in %s, so they must NOT sign any more: "+
 		"stop the validator that uses this folder, move the folder away, then repeat the command", err, f.out)
-}
-
-// prysmDatabase is the folder of Prysm's minimal slashing protection database, in its --datadir.
-const prysmDatabase = "validator-client-data"
-
-// preparePrysmData creates a --datadir into which Prysm can import slashing protection any number
-// of times.
-//
-// Prysm has two kinds of slashing protection database. The complete database mistakes a low
-// watermark for a double vote, and disables the key. The minimal database keeps only the highest
-// values, which is what is needed here. However, Prysm can import into the minimal database only if
-// its folder exists. Also, v7.1.6 writes the imported data to a subfolder with the same name, which
-// the validator client never reads. That subfolder is therefore created as a symbolic link to its
-// parent.
-func preparePrysmData(out string) error {
-	dir := filepath.Join(out, keystore.PrysmData)
-	if _, err := os.Lstat(filepath.Join(dir, "validator.db")); err == nil {
-		return fmt.Errorf("%s has Prysm's complete database, and an import into "+
-			"it can disable keys: stop Prysm, move that folder away, repeat the command, and "+
-			"give Prysm --enable-minimal-slashing-protection for the import and for the start", dir)
-	}
-	database := filepath.Join(dir, prysmDatabase)
-	if _, err := atomicfile.MakeFolder(database); err != nil {
-		return fmt.Errorf("create Prysm's data folder: %w", err)
-	}
-	link := filepath.Join(database, prysmDatabase)
-	err := os.Symlink(".", link)
-	if errors.Is(err, fs.ErrExist) {
-		if target, _ := os.Readlink(link); target == "." {
-			return nil
-		}
-		return fmt.Errorf("%s is not a link to its own folder, "+
-			"so Prysm would ignore what it imports: remove it and repeat the command",
-			link)
-	}
-	if err != nil {
-		return fmt.Errorf("create Prysm's data folder: %w", err)
-	}
-	return atomicfile.SyncFolder(database)
 }
