@@ -40,7 +40,7 @@ type item struct {
 	standIns []*item
 	// reason tells apart the items of one kind, if a cause explains only some of them.
 	reason string
-	// pool is set if the item has no object, and sums up some keys of that pool.
+	// pool is set if the item has no object, and is about several keys of that pool.
 	pool string
 }
 

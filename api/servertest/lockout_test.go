@@ -48,7 +48,7 @@ func TestInvalidAddressIsNotTakenForALockout(t *testing.T) {
 	requireProblem(t, answer, http.StatusBadRequest, problem.InvalidField, "email")
 }
 
-func TestSuspensionCanBeRepeatedWhereANewOneWouldBarEverybody(t *testing.T) {
+func TestSuspensionCanBeRepeatedWhereANewOneWouldLockOutAllUsers(t *testing.T) {
 	t.Parallel()
 	o := suspendingBob(t)
 	o.visitAs(withoutUserInfo("7"), "/")
@@ -87,7 +87,7 @@ func TestSuspendedSubjectDoesNotBarOthersWhereSubjectsAreAddresses(t *testing.T)
 	require.False(t, o.getsSession("erin@example.org"))
 }
 
-func TestFailureOfUserInfoBarsNobodyIfNoAddressWasRequested(t *testing.T) {
+func TestFailureOfUserInfoLocksOutNoUserIfNoAddressWasRequested(t *testing.T) {
 	t.Parallel()
 	o := suspendingBob(t)
 	require.False(t, o.getsSession("7"))

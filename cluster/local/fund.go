@@ -118,7 +118,7 @@ func send(ctx context.Context, chain *ethclient.Client, from *keystore.Key, to c
 	if err != nil {
 		return err
 	}
-	// Since Amsterdam, a transfer that creates the account costs more than 21,000 gas.
+	// Since the Amsterdam fork, a transfer that creates the account costs more than 21,000 gas.
 	gas, err := chain.EstimateGas(ctx, ethereum.CallMsg{From: from.Address, To: &to, Value: wei})
 	if err != nil {
 		return err

@@ -60,7 +60,7 @@ func (o *options) beaconConfig() (beacon.Config, error) {
 		cfg.Every = customNetworkInterval
 		cfg.GenesisTime = o.deposits.customGenesisTime()
 	}
-	// Invalid flags give no chain. They are reported where they are used.
+	// If the flags are invalid, chain is nil, and another caller of beaconChain reports the error.
 	if chain, _ := o.deposits.beaconChain(); chain != nil {
 		cfg.Network.GenesisValidatorsRoot = chain.GenesisValidatorsRoot
 	}

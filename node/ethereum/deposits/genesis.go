@@ -19,10 +19,10 @@ import (
 type genesisSearch struct {
 	// restore is the ID of the state's last restore. The search starts again after another restore,
 	// which may have removed the keys that were found.
-	restore string
-	next    uint64 // next is the first key index that was not searched yet.
-	found   uint64 // found is the highest index with a genesis validator, plus 1.
-	done    bool
+	restore        string
+	next           uint64 // next is the first key index that was not searched yet.
+	afterLastFound uint64 // afterLastFound is the highest index with a genesis validator, plus 1.
+	done           bool
 }
 
 // watchGenesis finds the stakes that are in the genesis state. A chain may produce no blocks until
@@ -114,7 +114,7 @@ func (it *depositIteration) searchGenesis(ctx context.Context) error {
 
 func (it *depositIteration) searchGenesisNext(ctx context.Context, seed *validator.Seed) error {
 	s := &it.genesis
-	plan := slices.Concat(searchPlan(nil, nil, s.found, true), startIndexRanges(it.cfg.StartIndexes))
+	plan := slices.Concat(searchPlan(nil, nil, s.afterLastFound, true), startIndexRanges(it.cfg.StartIndexes))
 	indexes := nextIndexes(plan, s.next, searchChunk)
 	if len(indexes) == 0 {
 		s.done = true
@@ -144,7 +144,7 @@ func (it *depositIteration) searchGenesisNext(ctx context.Context, seed *validat
 	if err := it.adoptMore(ctx, withoutAdopted(it.session.View(), found)); err != nil {
 		return err
 	}
-	s.found = found[len(found)-1].GetIndex() + 1
+	s.afterLastFound = found[len(found)-1].GetIndex() + 1
 	s.next = next
 	return nil
 }

@@ -72,10 +72,10 @@ type dutyStats struct {
 	mu       sync.Mutex
 	hours    [24]DutyHour
 	refusals []*Refusals
-	// wrongKeys has, for each summary of refusals for a wrong fee recipient, the keys for which the
-	// pod has not named the right recipient since.
-	wrongKeys map[*Refusals]map[string]bool
-	byPod     *prometheus.CounterVec
+	// uncorrectedKeys has, for each summary of refusals for a wrong fee recipient, the keys for
+	// which the pod has not named the right recipient since.
+	uncorrectedKeys map[*Refusals]map[string]bool
+	byPod           *prometheus.CounterVec
 }
 
 func isDuty(t message.Type) bool {
@@ -147,13 +147,13 @@ func (d *dutyStats) recordFailure(now time.Time, f Failure) (sum Refusals, log b
 }
 
 func (d *dutyStats) noteWrongKey(r *Refusals, key string) {
-	if d.wrongKeys == nil {
-		d.wrongKeys = make(map[*Refusals]map[string]bool)
+	if d.uncorrectedKeys == nil {
+		d.uncorrectedKeys = make(map[*Refusals]map[string]bool)
 	}
-	if d.wrongKeys[r] == nil {
-		d.wrongKeys[r] = make(map[string]bool)
+	if d.uncorrectedKeys[r] == nil {
+		d.uncorrectedKeys[r] = make(map[string]bool)
 	}
-	d.wrongKeys[r][keyText(key)] = true
+	d.uncorrectedKeys[r][keyText(key)] = true
 	r.Corrected = false
 }
 
@@ -165,8 +165,8 @@ func (d *dutyStats) recordFeeRecipient(p *fsmpb.Pod, key string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if r := d.find(p, string(WrongRecipient)); r != nil {
-		delete(d.wrongKeys[r], key)
-		r.Corrected = len(d.wrongKeys[r]) == 0
+		delete(d.uncorrectedKeys[r], key)
+		r.Corrected = len(d.uncorrectedKeys[r]) == 0
 	}
 }
 
@@ -183,7 +183,7 @@ func (d *dutyStats) expire(now time.Time) {
 	d.refusals = slices.DeleteFunc(d.refusals, func(r *Refusals) bool {
 		old := now.Sub(r.Last) > refusalMemory
 		if old {
-			delete(d.wrongKeys, r)
+			delete(d.uncorrectedKeys, r)
 			d.byPod.DeleteLabelValues(r.Namespace, r.Pod, r.Reason)
 		}
 		return old

@@ -84,5 +84,5 @@ func TestWrongRecipientIsCorrectedOnceEveryRefusedKeyNamesTheRightOne(t *testing
 	refuse("0xaa")
 	require.False(t, corrected())
 	d.recent(now.Add(2 * refusalMemory))
-	require.Empty(t, d.wrongKeys)
+	require.Empty(t, d.uncorrectedKeys)
 }

@@ -133,7 +133,7 @@ func (c *deletionConfirmer) runLookup(ctx context.Context, l *lookup) {
 	if l.node != "" {
 		err = c.w.confirmNode(ctx, l.node)
 	} else {
-		deleted, err = c.w.confirm(ctx, l.pod)
+		deleted, err = c.w.confirmPodGone(ctx, l.pod)
 	}
 	if ctx.Err() != nil {
 		return

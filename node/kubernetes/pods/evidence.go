@@ -77,9 +77,10 @@ func (w *Watcher) lastStatusOf(a *fsmpb.Allocation, past *pastPod) podproof.PodS
 	return s
 }
 
-// confirm checks with a consistent read whether a pod that is missing from the watcher's list still
-// exists. If the pod was deleted or replaced, confirm records this in w.absent and returns true.
-func (w *Watcher) confirm(ctx context.Context, pod *fsmpb.Pod) (deleted bool, err error) {
+// confirmPodGone checks with a consistent read whether a pod that is missing from the watcher's
+// list still exists. If the pod was deleted or replaced, it records this in w.absent and returns
+// true.
+func (w *Watcher) confirmPodGone(ctx context.Context, pod *fsmpb.Pod) (deleted bool, err error) {
 	w.mu.RLock()
 	before := w.identity
 	w.mu.RUnlock()
@@ -222,8 +223,8 @@ func (w *Watcher) Status() Status {
 	return s
 }
 
-// Check returns a readiness check. The check is informational and never makes the node unready:
-// without information about pods, the node still serves requests, and no pod loses its keys.
+// Check returns a readiness check. The check is informational and never makes this member unready:
+// without information about pods, it still serves requests, and no pod loses its keys.
 func (w *Watcher) Check() node.Check {
 	s := w.Status()
 	if s.Code != "" {

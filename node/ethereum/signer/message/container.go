@@ -99,17 +99,17 @@ func (p progressive) read(r *reader) ([32]byte, *Error) {
 }
 
 // record is the schema of a JSON object that is not hashed as a whole. Its root is the root of one
-// value inside the object. That value is saved in reader.saved while the object is read, and the
-// field root is its index there.
+// value inside the object. That value is saved in reader.saved while the object is read, and
+// rootField is its index there.
 type record struct {
 	container container
-	root      savedField
+	rootField savedField
 }
 
 func (c record) read(r *reader) ([32]byte, *Error) {
 	var roots [maxFields][32]byte
 	err := c.container.required(r, &roots)
-	return r.saved[c.root], err
+	return r.saved[c.rootField], err
 }
 
 // choice is an object whose schema depends on its members. The function receives the members that
