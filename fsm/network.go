@@ -73,10 +73,13 @@ func rootsDiffer(a, b []byte) bool { return len(a) > 0 && len(b) > 0 && !bytes.E
 
 func timesDiffer(a, b uint64) bool { return a != 0 && b != 0 && a != b }
 
-// haveSameGenesis is false if a root is unknown, because the networks may then differ.
-func haveSameGenesis(a, b *fsmpb.Network) bool {
-	sameRoot := isSameRoot(a.GetGenesisValidatorsRoot(), b.GetGenesisValidatorsRoot())
-	return sameRoot && !timesDiffer(a.GetGenesisTime(), b.GetGenesisTime())
+// completesRecord reports whether n only fills in what the record lacks. It is false if no root is
+// recorded, because n may then be another network.
+func completesRecord(was, n *fsmpb.Network) bool {
+	keepsRoot := isSameRoot(was.GetGenesisValidatorsRoot(), n.GetGenesisValidatorsRoot())
+	keepsChainID := was.GetChainId() == 0 || was.GetChainId() == n.GetChainId()
+	keepsTime := was.GetGenesisTime() == 0 || was.GetGenesisTime() == n.GetGenesisTime()
+	return keepsRoot && keepsChainID && keepsTime
 }
 
 // DescribeNetwork names what is known of a network. The text is part of audit records, so it must
@@ -123,7 +126,7 @@ func (w clusterTxn) setNetwork(c *fsmpb.SetNetwork) Result {
 		w.meta.FormerJustified = 0
 	}
 	if !proto.Equal(was, n) {
-		if !haveSameGenesis(was, n) && w.follows(confirmationsEndWithTheNetwork) {
+		if !completesRecord(was, n) && w.follows(confirmationsEndWithTheNetwork) {
 			w.signing().endConfirmations()
 		}
 		w.meta.Network = n

@@ -194,7 +194,10 @@ func TestConfirmationOnAnotherNetworkBlocksNoKey(t *testing.T) {
 // The vote from 5 to 21 would surround a former signer's vote from 19 to 20 on the new network.
 func TestChangeOfTheNetworkEndsAConfirmation(t *testing.T) {
 	t.Parallel()
-	full := &fsmpb.Network{ChainId: 1, GenesisValidatorsRoot: hash32(1), GenesisTime: 100}
+	withRoot := func(chainID, seconds uint64) *fsmpb.Network {
+		return &fsmpb.Network{ChainId: chainID, GenesisValidatorsRoot: hash32(1), GenesisTime: seconds}
+	}
+	full := withRoot(1, 100)
 	other := &fsmpb.Network{ChainId: 2, GenesisValidatorsRoot: hash32(2)}
 	for name, test := range map[string]struct {
 		was, set   *fsmpb.Network
@@ -206,7 +209,11 @@ func TestChangeOfTheNetworkEndsAConfirmation(t *testing.T) {
 		"no root was known": {&fsmpb.Network{ChainId: 1}, other, false},
 		"nothing was known": {nil, other, false},
 		"no change":         {&fsmpb.Network{ChainId: 1}, &fsmpb.Network{ChainId: 1}, true},
-		"only completed":    {&fsmpb.Network{GenesisValidatorsRoot: hash32(1)}, full, true},
+		"only completed":    {withRoot(0, 0), full, true},
+		"only time added":   {withRoot(1, 0), full, true},
+		"only chain added":  {withRoot(0, 100), full, true},
+		"time erased":       {full, withRoot(2, 0), false},
+		"another chain ID":  {withRoot(1, 0), withRoot(2, 200), false},
 	} {
 		for _, hasWatermark := range []bool{false, true} {
 			r, key := movedIn(t, FeatureLevel, 0, nil)
