@@ -2047,7 +2047,7 @@ paths:
         A network that contradicts the leader's flags is answered 409.
         Deposits and signing histories stay as they are. At least one field is required.
         From feature level 12 on, a change that may mean another genesis ends the confirmations
-        of the chain for the keys that have not attested since.
+        of the chain. What a key has signed since then still counts.
         `genesisTime` alone replaces only that time. Without it, the same network keeps its recorded time.
         Needs feature level 9, and 11 for `genesisTime`. Roles: admin.
       requestBody:

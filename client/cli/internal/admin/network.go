@@ -40,7 +40,10 @@ Use this command only if that record is wrong. It moves nothing: keys that were 
 the old network count as paid, and keep their signing histories. To go from a test network
 to mainnet, create a new cluster with a new seed. A network that was reset needs a new
 cluster too. From feature level 12 on, you may have to repeat keys history confirm-chain
-afterwards, for keys that have not attested since you ran it.
+afterwards.
+
+Do not use it if a pod has asked this cluster to sign with a key that also had another
+signer on the right network. That key's history has the wrong epochs, so it could be slashed.
 
 First restart all members with the flags of the right network: the leader refuses a network
 that contradicts its own flags. --genesis-time alone corrects only that time, which the
