@@ -44,6 +44,7 @@ var releases = []release{
 	{"c203c9f7033926cd3d99b5d6294f50cd760b978b", 9, "199"},
 	{"8f7866e11dace1eccae53d963fd50b649309037f", 10, "192"},
 	{"b463bd9e19bacd30680f764e1fdd726f583936b9", 11, "191"},
+	{"0e37afa79ef858c96534fcd8cd0d3254877c9274", 12, "190"},
 }
 
 func (r release) name() string { return r.commit[:7] }
@@ -63,6 +64,8 @@ func (r release) keepsRevocations() bool { return r.level >= 9 }
 func (r release) keepsKeyHistories() bool { return r.level >= 10 }
 
 func (r release) knowsGenesis() bool { return r.level >= 11 }
+
+func (r release) recordsJustified() bool { return r.level >= 12 }
 
 func forEachRelease(t *testing.T, test func(*testing.T, release)) {
 	t.Helper()

@@ -21,8 +21,8 @@ import (
 )
 
 // useBeaconNode gives the nodes a beacon node for a while. That leaves a key with changed
-// withdrawal credentials and a submitted exit, and a funding account that was resumed after an
-// unknown fork.
+// withdrawal credentials and a submitted exit, a funding account that was resumed after an unknown
+// fork, and the justified epochs of two chains.
 func (r *recording) useBeaconNode() {
 	t := r.t
 	t.Helper()
@@ -42,10 +42,28 @@ func (r *recording) useBeaconNode() {
 		page, err := r.client.DepositPage(t.Context(), "", "")
 		return err == nil && strings.Contains(fmt.Sprint(page), fsm.ForkStop)
 	})
+	r.confirmAfterSplit(node)
 	r.restartWith(flags)
 	r.must("deposits", "resume")
 	// Until then, the exit's state depends on the time.
 	r.awaitKey("an overdue exit", pubkey, func(k wire.Key) bool { return k.Exit.State == "overdue" })
+}
+
+// confirmAfterSplit moves the beacon node to a chain that has justified less, and confirms that
+// chain for keystores.
+func (r *recording) confirmAfterSplit(node *beacontest.Node) {
+	r.t.Helper()
+	node.Set(func(n *beacontest.Node) {
+		follow := n.Before
+		n.Before = func() {
+			follow()
+			n.FinalizedEpoch -= 10
+		}
+	})
+	r.await("a lower justified epoch", func() bool {
+		confirmed, err := r.client.ConfirmChain(r.t.Context(), wire.ChainConfirmation{Keystores: true}, false)
+		return err == nil && confirmed.HighestJustifiedEpoch > confirmed.JustifiedEpoch
+	})
 }
 
 func (r *recording) restartWith(flags []string) {

@@ -50,6 +50,9 @@ func TestReleasedFoldersOpen(t *testing.T) {
 	forEachRelease(t, func(t *testing.T, from release) {
 		t.Helper()
 		c := openReleased(t, from)
+		if from.recordsJustified() {
+			c.requireJustifiedEpochs()
+		}
 		c.startChain()
 		c.start()
 		for _, api := range c.nodes.APIs() {

@@ -3,9 +3,12 @@
 package upgrade
 
 import (
+	"log/slog"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node"
 )
 
 // These name the imported key whose watermark has an assumed source, and its pod.
@@ -32,4 +35,19 @@ func (c *cluster) requireAssumedSource() {
 	require.ErrorContains(t, err, "412")
 	_, err = signer.Sign(t.Context(), pubkey.String(), chain.AttestationSince(assumed, slot, 0))
 	require.NoError(t, err)
+}
+
+// requireJustifiedEpochs requires that each stopped member knows the justified epochs from before
+// and after a confirmation for keystores. The API shows them only if there is a beacon node.
+func (c *cluster) requireJustifiedEpochs() {
+	t := c.t
+	t.Helper()
+	imported := numberedSecret(t, withAssumedSource).PublicKey()
+	for i := range members {
+		found, err := node.Inspect(c.nodes.DataDir(i), slog.New(slog.DiscardHandler))
+		require.NoError(t, err)
+		confirmed := found.View.HighestJustified()
+		require.Positive(t, confirmed)
+		require.Greater(t, found.View.OutsideSource(imported[:]), confirmed)
+	}
 }

@@ -1,7 +1,7 @@
 openapi: 3.0.3
 info:
   title: Keysteward
-  version: 0.9.0
+  version: 0.10.0
   license: {name: Apache-2.0, url: "https://www.apache.org/licenses/LICENSE-2.0"}
 servers:
   - {url: /}
@@ -806,6 +806,61 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Overview"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/health:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    get:
+      operationId: listHealth
+      tags: [cluster]
+      parameters:
+        - {name: pool, in: query, schema: {type: string}}
+        - {name: namespace, in: query, schema: {type: string}}
+        - {name: pod, in: query, schema: {type: string}}
+        - {name: key, in: query, schema: {type: string}}
+      responses:
+        "200":
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/HealthList"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/epochs:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    get:
+      operationId: getEpochGrid
+      tags: [cluster]
+      parameters:
+        - {name: pool, in: query, schema: {type: string}}
+        - {name: namespace, in: query, schema: {type: string}}
+        - {name: pod, in: query, schema: {type: string}}
+        - {name: key, in: query, schema: {type: string}}
+        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
+      responses:
+        "200":
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/EpochGrid"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/activity:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    get:
+      operationId: listEvents
+      tags: [audit]
+      parameters:
+        - {name: namespace, in: query, schema: {type: string}}
+        - {name: pod, in: query, schema: {type: string}}
+        - {name: key, in: query, schema: {type: string}}
+        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
+      responses:
+        "200":
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/EventList"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/events:
     parameters:
@@ -3144,6 +3199,10 @@ components:
           type: integer
           format: int64
           x-go-type-skip-optional-pointer: false
+        justifiedEpoch: {type: integer, format: int64}
+        highestJustifiedEpoch:
+          type: integer
+          format: int64
         beforeGenesis:
           type: boolean
     PendingAllocation:
@@ -3648,6 +3707,7 @@ components:
         pubkeys: {type: array, items: {type: string}}
         pool: {type: string}
         all: {type: boolean}
+        keystores: {type: boolean}
     ConfirmedChain:
       type: object
       additionalProperties: false
@@ -3655,6 +3715,9 @@ components:
       properties:
         justifiedEpoch: {type: integer, format: int64}
         headSlot: {type: integer, format: int64}
+        highestJustifiedEpoch:
+          type: integer
+          format: int64
         lowered: {type: integer}
         unaffected: {type: integer}
         leftOut: {type: integer}
@@ -3931,6 +3994,7 @@ components:
         clusterId: {type: string}
         installed: {type: boolean}
         fingerprint: {type: string}
+        depositsUnseen: {type: boolean}
         genesisUnseen: {type: boolean}
         recipient: {$ref: "#/components/schemas/Recipient"}
     SealedKeys:
@@ -4956,6 +5020,83 @@ components:
     Area:
       type: string
       enum: [keys, deposits, clouds, cluster]
+    HealthState:
+      type: string
+      enum: [working, degraded, failing, paused, waiting, idle, unknown]
+    Health:
+      type: object
+      additionalProperties: false
+      required: [state, reason]
+      properties:
+        state: {$ref: "#/components/schemas/HealthState"}
+        since: {type: string, format: date-time}
+        reason: {type: string}
+        items: {type: array, items: {$ref: "#/components/schemas/AttentionItem"}}
+    ObjectKind:
+      type: string
+      enum: [pool, pod, key]
+    ObjectHealth:
+      type: object
+      additionalProperties: false
+      required: [kind, name, keys, health]
+      properties:
+        kind: {$ref: "#/components/schemas/ObjectKind"}
+        name: {type: string}
+        namespace: {type: string}
+        pool: {type: string}
+        shared: {type: boolean}
+        keys: {type: integer}
+        lastSigned: {type: string, format: date-time}
+        health: {$ref: "#/components/schemas/Health"}
+    HealthList:
+      type: object
+      additionalProperties: false
+      required: [objects]
+      properties:
+        objects: {type: array, items: {$ref: "#/components/schemas/ObjectHealth"}}
+    EpochState:
+      type: string
+      enum: [done, partly, missed, paused, running, unknown]
+    EpochSource:
+      type: string
+      enum: [signed, chain]
+    EpochCell:
+      type: object
+      additionalProperties: false
+      required: [state]
+      properties:
+        state: {$ref: "#/components/schemas/EpochState"}
+        source: {$ref: "#/components/schemas/EpochSource"}
+        attested: {type: integer}
+        expected: {type: integer}
+        blocks: {type: integer}
+        lostBlocks: {type: integer}
+    EpochRow:
+      type: object
+      additionalProperties: false
+      required: [object, summary, cells]
+      properties:
+        object: {$ref: "#/components/schemas/ObjectHealth"}
+        source: {$ref: "#/components/schemas/EpochSource"}
+        summary: {type: string}
+        cells: {type: array, items: {$ref: "#/components/schemas/EpochCell"}}
+    LeaderSpan:
+      type: object
+      additionalProperties: false
+      required: [name, since]
+      properties:
+        name: {type: string}
+        since: {type: string, format: date-time}
+    EpochGrid:
+      type: object
+      additionalProperties: false
+      properties:
+        firstEpoch: {type: integer, format: int64}
+        start: {type: string, format: date-time}
+        epochSeconds: {type: integer, format: int64}
+        leaders: {type: array, items: {$ref: "#/components/schemas/LeaderSpan"}}
+        rows: {type: array, items: {$ref: "#/components/schemas/EpochRow"}}
+        totalRows: {type: integer}
     Attention:
       type: object
       additionalProperties: false
@@ -4991,6 +5132,7 @@ components:
         outage: {type: string}
         attention: {$ref: "#/components/schemas/Attention"}
         notes: {type: array, items: {type: string}}
+        grid: {$ref: "#/components/schemas/EpochGrid"}
         keys: {$ref: "#/components/schemas/KeyFigures"}
         deposits: {$ref: "#/components/schemas/DepositFigures"}
         money: {$ref: "#/components/schemas/Money"}
@@ -5316,10 +5458,18 @@ components:
         area: {$ref: "#/components/schemas/Area"}
         action: {type: string}
         title: {type: string}
+        summary: {type: string}
+        note: {type: string}
         object: {type: string}
         detail: {type: string}
         by: {type: string}
         refused: {type: string}
+    EventList:
+      type: object
+      additionalProperties: false
+      required: [events]
+      properties:
+        events: {type: array, items: {$ref: "#/components/schemas/Event"}}
     KeyEvents:
       type: object
       additionalProperties: false
