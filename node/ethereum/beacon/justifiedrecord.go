@@ -45,20 +45,34 @@ func (r *JustifiedRecorder) Run(ctx context.Context, s Session) error {
 	return asking.Wait()
 }
 
+// watchNode asks at once, and then in the last third of each slot. By then the slot's block has
+// come or is too late, even if this node's clock is a third of a slot ahead.
 func (r *JustifiedRecorder) watchNode(ctx context.Context, s Session, c *beaconapi.Client) error {
+	votes := confirm.NewVoteReader(c, r.clock)
 	for {
-		if err := r.recordVoteSources(ctx, s, c); err != nil {
+		if err := r.recordVoteSources(ctx, s, c, votes); err != nil {
 			return err
 		}
-		if sleep.For(ctx, r.clock.Slot) != nil {
+		slot := r.clock.SlotAt(time.Now())
+		if r.untilLastThird(slot) <= 0 {
+			slot++
+		}
+		// The limit matters only before genesis, when the first slot is far away.
+		if sleep.For(ctx, min(r.untilLastThird(slot), r.clock.Slot)) != nil {
 			return nil //nolint:nilerr // the session has ended
 		}
 	}
 }
 
+func (r *JustifiedRecorder) untilLastThird(slot uint64) time.Duration {
+	return time.Until(r.clock.TimeOf(slot).Add(2 * r.clock.Slot / 3))
+}
+
 // recordVoteSources records the sources of the votes that a pod can get from this node now. It
 // ignores the beacon node's errors, because [Controller] reports failing nodes.
-func (r *JustifiedRecorder) recordVoteSources(ctx context.Context, s Session, c *beaconapi.Client) error {
+func (r *JustifiedRecorder) recordVoteSources(
+	ctx context.Context, s Session, c *beaconapi.Client, votes *confirm.VoteReader,
+) error {
 	if isAccepted := s.View().Accepts(fsmpb.NewCommand(&fsmpb.ObserveJustified{})) == nil; !isAccepted {
 		return nil
 	}
@@ -75,14 +89,35 @@ func (r *JustifiedRecorder) recordVoteSources(ctx context.Context, s Session, c 
 	// Until the current epoch has a block, the head state lacks any checkpoint that was justified
 	// at the end of the previous epoch. The node's attestation data already has that checkpoint as
 	// its source.
-	slot := r.clock.SlotAt(time.Now())
-	if !answered(headErr) || head.Slot/r.clock.PerEpoch >= slot/r.clock.PerEpoch {
+	if !answered(headErr) || head.Slot/r.clock.PerEpoch >= r.clock.EpochAt(time.Now()) {
 		return nil
 	}
-	if vote, err := confirm.ReadVote(ctx, c, slot, r.clock.PerEpoch); err == nil {
+	if vote, err := r.readVote(ctx, c, votes, head.Slot); err == nil {
 		return r.record(ctx, s, c, vote.Source.Epoch)
 	}
 	return nil
+}
+
+// readVote asks in the last third of the present slot. It has to wait for that in a session's first
+// round, and if slow answers have delayed the round into the next slot.
+func (r *JustifiedRecorder) readVote(
+	ctx context.Context, c *beaconapi.Client, votes *confirm.VoteReader, head uint64,
+) (*Vote, error) {
+	schedule, err := c.Schedule(ctx)
+	if err != nil {
+		// The usual deadlines apply, because the record must not miss a source.
+		schedule = &beaconapi.Schedule{}
+	}
+	slot := r.clock.SlotAt(time.Now())
+	if err := sleep.For(ctx, r.untilLastThird(slot)); err != nil {
+		return nil, err
+	}
+	return votes.Read(ctx, confirm.VoteQuery{
+		Slot:     slot,
+		Schedule: schedule,
+		Now:      time.Now,
+		Head:     func(context.Context) (uint64, error) { return head, nil },
+	})
 }
 
 // record proposes the node's justified epoch if it is higher than the recorded epoch. It keeps no

@@ -3,24 +3,18 @@ package confirm
 import (
 	"context"
 	"errors"
-	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
-	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// pollInterval is the time between two requests to a beacon node that does not have the slot's
-// block yet.
-const pollInterval = 50 * time.Millisecond
-
 // beaconNode is a beacon node that a [Confirmer] queries. Confirmer.mu protects all fields except
-// client, name and queries.
+// client, votes, name and queries.
 type beaconNode struct {
 	client  *beaconapi.Client
+	votes   *VoteReader
 	name    string
-	queries chan voteQuery
+	queries chan VoteQuery
 
 	// asking is true while a query to the beacon node is in flight. askedAt is when the latest
 	// query began, and nextSlot is that query's slot plus 1.
@@ -47,16 +41,6 @@ type beaconNode struct {
 	dissents bool
 }
 
-// voteQuery asks what a beacon node would vote for in a slot. The slot's attestations are due at
-// the given time.
-type voteQuery struct {
-	slot uint64
-	due  time.Time
-	// timeout limits the query. After that long, the aggregates are due, and an answer helps no
-	// vote of the slot.
-	timeout time.Duration
-}
-
 // awaitsBlock reports whether the beacon node responds but still lacks the slot's block, so it is
 // too early to ask for its vote.
 func (n *beaconNode) awaitsBlock() bool {
@@ -66,9 +50,8 @@ func (n *beaconNode) awaitsBlock() bool {
 // askAll asks each beacon node, in the background, what it would vote for in the current slot. It
 // skips nodes that have a query in flight or were already asked in this slot.
 func (c *Confirmer) askAll(now time.Time) {
+	began := time.Now()
 	slot := c.clock.SlotAt(now)
-	attestation, aggregate := c.schedule.Load().Deadlines(slot/c.clock.PerEpoch, c.clock.Slot)
-	due := c.clock.TimeOf(slot).Add(attestation)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, node := range c.beaconNodes {
@@ -78,10 +61,16 @@ func (c *Confirmer) askAll(now time.Time) {
 			continue
 		}
 		node.asking = true
-		node.askedAt = time.Now()
+		node.askedAt = began
 		node.nextSlot = slot + 1
 		node.lackedBlockAt = time.Time{}
-		node.queries <- voteQuery{slot, time.Now().Add(due.Sub(now)), aggregate}
+		node.queries <- VoteQuery{
+			Slot:     slot,
+			Schedule: c.schedule.Load(),
+			Now:      func() time.Time { return now.Add(time.Since(began)) },
+			Head:     node.client.SyncedHead,
+			Waits:    func() { c.updateAndWake(func() { node.lackedBlockAt = time.Now() }) },
+		}
 	}
 }
 
@@ -129,32 +118,20 @@ func (c *Confirmer) runQueries(ctx context.Context, node *beaconNode) {
 		case q := <-node.queries:
 			vote, err := c.queryVote(ctx, node, q)
 			c.updateAndWake(func() {
-				node.record(q.slot, vote, err)
-				c.compare(q.slot)
+				node.record(q.Slot, vote, err)
+				c.compare(q.Slot)
 			})
 		}
 	}
 }
 
-// queryVote returns what the beacon node would vote for in the slot. It first waits until the node
-// has the slot's block, or until attestations are due. Asking earlier would make validators vote
-// for an old head, because Prysm caches its first answer of a slot for all its clients.
-func (c *Confirmer) queryVote(ctx context.Context, node *beaconNode, q voteQuery) (*Vote, error) {
-	ctx, cancel := context.WithTimeout(ctx, q.timeout)
+// queryVote gives up after the time that a slot leaves for its aggregates, because a later answer
+// helps no vote of the slot.
+func (c *Confirmer) queryVote(ctx context.Context, node *beaconNode, q VoteQuery) (*Vote, error) {
+	_, aggregate := q.Schedule.Deadlines(q.Slot/c.clock.PerEpoch, c.clock.Slot)
+	ctx, cancel := context.WithTimeout(ctx, aggregate)
 	defer cancel()
-	for {
-		head, err := node.client.SyncedHead(ctx)
-		if err != nil {
-			return nil, err
-		}
-		if head >= q.slot || time.Until(q.due) <= 0 {
-			return ReadVote(ctx, node.client, q.slot, c.clock.PerEpoch)
-		}
-		c.updateAndWake(func() { node.lackedBlockAt = time.Now() })
-		if err := sleep.For(ctx, min(pollInterval, time.Until(q.due))); err != nil {
-			return nil, err
-		}
-	}
+	return node.votes.Read(ctx, q)
 }
 
 // record stores the beacon node's answer or error, and marks the query as finished.
@@ -170,36 +147,4 @@ func (n *beaconNode) record(slot uint64, vote *Vote, err error) {
 	if !n.silent {
 		n.vote = vote
 	}
-}
-
-// ReadVote returns the source and target that the beacon node would attest to in the present slot.
-func ReadVote(ctx context.Context, c *beaconapi.Client, slot, perEpoch uint64) (*Vote, error) {
-	type checkpoint struct {
-		Epoch *beaconapi.Number  `json:"epoch"`
-		Root  *beaconapi.Bytes32 `json:"root"`
-	}
-	type attestationData struct {
-		Source checkpoint `json:"source"`
-		Target checkpoint `json:"target"`
-	}
-	path := fmt.Sprint("/eth/v1/validator/attestation_data?slot=", slot)
-	data, err := beaconapi.GetData[attestationData](ctx, c, path+"&committee_index=0")
-	if beaconapi.HasStatus(err, http.StatusBadRequest) {
-		// From Gloas on, the request has no committee index.
-		data, err = beaconapi.GetData[attestationData](ctx, c, path)
-	}
-	if err != nil {
-		return nil, err
-	}
-	source := data.Source
-	target := data.Target
-	hasSource := source.Epoch != nil && source.Root != nil
-	hasTarget := target.Epoch != nil && target.Root != nil
-	if !hasSource || !hasTarget || uint64(*target.Epoch) != slot/perEpoch {
-		return nil, fmt.Errorf("the attestation data of beacon node %s lacks a source, or a target in epoch %d",
-			c.Origin, slot/perEpoch)
-	}
-	return &Vote{
-		slot, Checkpoint{uint64(*source.Epoch), *source.Root}, Checkpoint{uint64(*target.Epoch), *target.Root},
-	}, nil
 }

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -30,7 +31,8 @@ func TestRecordedAttestationDataIsRead(t *testing.T) {
 	c, err := beaconapi.NewClient(beaconapi.Config{URL: server.URL, HTTP: server.Client()})
 	require.NoError(t, err)
 
-	v, err := ReadVote(t.Context(), c, slot, 8)
+	reader := NewVoteReader(c, beaconapi.Clock{Slot: time.Second, PerEpoch: 8})
+	v, err := reader.ask(t.Context(), VoteQuery{Slot: slot, Schedule: &beaconapi.Schedule{}})
 	require.NoError(t, err)
 	require.Less(t, v.Source.Epoch, v.Target.Epoch)
 	require.NotEqual(t, v.Source.Root, v.Target.Root)

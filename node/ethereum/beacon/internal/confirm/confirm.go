@@ -173,7 +173,9 @@ func NewConfirmer(
 		if slices.ContainsFunc(n.Clients[:i], func(other *beaconapi.Client) bool { return other.Host == node.Host }) {
 			name = fmt.Sprintf("%s#%d", node.Host, i+1)
 		}
-		c.beaconNodes = append(c.beaconNodes, &beaconNode{client: node, name: name, queries: make(chan voteQuery, 1)})
+		c.beaconNodes = append(c.beaconNodes, &beaconNode{
+			client: node, votes: NewVoteReader(node, c.clock), name: name, queries: make(chan VoteQuery, 1),
+		})
 	}
 	c.metrics, err = newConfirmMetrics(n.Config.Metrics, c)
 	return c, err

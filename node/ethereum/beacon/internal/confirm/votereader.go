@@ -1,0 +1,157 @@
+package confirm
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/sleep"
+)
+
+const (
+	// pollInterval is the time between two requests to a beacon node that does not have the slot's
+	// block yet.
+	pollInterval = 50 * time.Millisecond
+	// maxEpochsBehind is the number of epochs without a block after which a chain can justify
+	// nothing more.
+	maxEpochsBehind = 2
+)
+
+// VoteReader is the only code that asks a beacon node for attestation data. That request can harm
+// the node's other clients, so the reader keeps two rules for all its callers:
+//
+//  1. It asks only once the node has the slot's block, or the slot's attestations are due. Prysm
+//     gives its first answer of a slot to all its clients, so after an earlier request they would
+//     vote for an old head, and in an epoch's first slot for a wrong target.
+//  2. It asks a node that is more than two epochs behind once, and not again until the node's head
+//     has reached the slot of that request. Lighthouse processes every epoch since its head anew
+//     for each request.
+//
+// A request names its slot, so it is harmless if it is delayed into the next one. A VoteReader is
+// not safe for concurrent use.
+type VoteReader struct {
+	client *beaconapi.Client
+	clock  beaconapi.Clock
+	// behind is the last request that the node got while it was far behind.
+	behind voteAnswer
+}
+
+// voteAnswer is the result of a request for a slot, and the slot of the node's head at that time.
+type voteAnswer struct {
+	slot, head uint64
+	vote       *Vote
+	err        error
+}
+
+// VoteQuery asks what a beacon node would vote for in a slot.
+type VoteQuery struct {
+	Slot uint64
+	// Schedule has the slot's deadlines. Its zero value stands for those before Gloas.
+	Schedule *beaconapi.Schedule
+	// Now is the clock from which the caller computes slots.
+	Now func() time.Time
+	// Head returns the slot of the node's head, or an error if the caller cannot use the node.
+	Head func(context.Context) (uint64, error)
+	// Waits, if set, is called each time that it is too early to ask.
+	Waits func()
+}
+
+// NewVoteReader returns a reader for one beacon node.
+func NewVoteReader(c *beaconapi.Client, clock beaconapi.Clock) *VoteReader {
+	return &VoteReader{client: c, clock: clock}
+}
+
+// Read waits until the beacon node may be asked, and returns the source and target that it would
+// attest to.
+func (r *VoteReader) Read(ctx context.Context, q VoteQuery) (*Vote, error) {
+	head, err := r.awaitBlockOrDeadline(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	if head/r.clock.PerEpoch+maxEpochsBehind >= q.Slot/r.clock.PerEpoch {
+		return r.ask(ctx, q)
+	}
+	if head < r.behind.slot {
+		return r.recall(q.Slot, head)
+	}
+	vote, err := r.ask(ctx, q)
+	r.behind = voteAnswer{slot: q.Slot, head: head, vote: vote, err: err}
+	return vote, err
+}
+
+// awaitBlockOrDeadline returns the slot of the node's head, once the first rule allows a request.
+func (r *VoteReader) awaitBlockOrDeadline(ctx context.Context, q VoteQuery) (uint64, error) {
+	attestation, _ := q.Schedule.Deadlines(q.Slot/r.clock.PerEpoch, r.clock.Slot)
+	due := r.clock.TimeOf(q.Slot).Add(attestation)
+	for {
+		head, err := q.Head(ctx)
+		left := due.Sub(q.Now())
+		if err != nil || head >= q.Slot || left <= 0 {
+			return head, err
+		}
+		if q.Waits != nil {
+			q.Waits()
+		}
+		if err := sleep.For(ctx, min(pollInterval, left)); err != nil {
+			return 0, err
+		}
+	}
+}
+
+// recall answers for a node that is far behind and has been asked. While its head stays the same,
+// so do the source of its votes and the root of their target.
+func (r *VoteReader) recall(slot, head uint64) (*Vote, error) {
+	if head != r.behind.head {
+		return nil, fmt.Errorf("%w: its head is slot %d, and it is slot %d", beaconapi.ErrSyncing, head, slot)
+	}
+	if r.behind.err != nil {
+		return nil, r.behind.err
+	}
+	vote := *r.behind.vote
+	vote.Slot = slot
+	vote.Target.Epoch = slot / r.clock.PerEpoch
+	return &vote, nil
+}
+
+type attestationData struct {
+	Source attestedCheckpoint `json:"source"`
+	Target attestedCheckpoint `json:"target"`
+}
+
+type attestedCheckpoint struct {
+	Epoch *beaconapi.Number  `json:"epoch"`
+	Root  *beaconapi.Bytes32 `json:"root"`
+}
+
+func (r *VoteReader) ask(ctx context.Context, q VoteQuery) (*Vote, error) {
+	epoch := q.Slot / r.clock.PerEpoch
+	// From Gloas on, the request has no committee index.
+	other := fmt.Sprint("/eth/v1/validator/attestation_data?slot=", q.Slot)
+	path := other + "&committee_index=0"
+	if q.Schedule.HasBegun(beaconapi.Gloas, epoch) {
+		path, other = other, path
+	}
+	data, err := beaconapi.GetData[attestationData](ctx, r.client, path)
+	if beaconapi.HasStatus(err, http.StatusBadRequest) {
+		// The node may have another schedule, for example because it has missed the fork.
+		data, err = beaconapi.GetData[attestationData](ctx, r.client, other)
+	}
+	if err != nil {
+		return nil, err
+	}
+	source := data.Source
+	target := data.Target
+	hasSource := source.Epoch != nil && source.Root != nil
+	hasTarget := target.Epoch != nil && target.Root != nil
+	if !hasSource || !hasTarget || uint64(*target.Epoch) != epoch {
+		return nil, fmt.Errorf("the attestation data of beacon node %s lacks a source, or a target in epoch %d",
+			r.client.Origin, epoch)
+	}
+	return &Vote{
+		Slot:   q.Slot,
+		Source: Checkpoint{uint64(*source.Epoch), *source.Root},
+		Target: Checkpoint{epoch, *target.Root},
+	}, nil
+}
