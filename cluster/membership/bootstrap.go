@@ -53,8 +53,11 @@ func formatPeers(initialMembers []Peer) string {
 	return strings.Join(list, ",")
 }
 
+// isInitialMember reports whether this node takes part in a bootstrap. An invited node never does,
+// even if its --peers list it.
 func (p *peerProtocol) isInitialMember() bool {
-	return slices.ContainsFunc(p.initialMembers, func(f Peer) bool { return f.Name == p.node.Name() })
+	listed := slices.ContainsFunc(p.initialMembers, func(f Peer) bool { return f.Name == p.node.Name() })
+	return listed && !p.invited
 }
 
 // bootstrap creates the cluster once all initial members (the nodes listed in --peers) have

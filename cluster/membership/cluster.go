@@ -29,6 +29,9 @@ type Config struct {
 	// Founders are the initial members: the nodes that bootstrap a new cluster. Other nodes can
 	// join later if their names and addresses match the initial members' [Pattern].
 	Founders []Peer
+	// Invited is true if this node only joins an existing cluster. It then takes no part in a
+	// bootstrap, and accepts an invitation even if it is one of the Founders.
+	Invited bool
 	// MaxFeatureLevel limits the level to which this node raises the cluster while it leads. 0
 	// means no limit.
 	MaxFeatureLevel uint32

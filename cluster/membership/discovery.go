@@ -163,11 +163,12 @@ func (d *discovery) requestJoin(ctx context.Context, config node.Configuration) 
 		ID: d.node.ID(), Name: d.node.Name(), Raft: d.address, HasState: d.node.HasState(), Joining: d.node.Joining(),
 		ClusterID: d.node.ClusterID(), FeatureLevel: fsm.FeatureLevel,
 	}
-	answers, reasons := d.askToJoin(ctx, config, q)
+	answers, failures := d.askToJoin(ctx, config, q)
 	answers, err = keepOneCluster(answers, q.ClusterID)
 	if err != nil {
 		return "cannot join: " + err.Error(), nil //nolint:nilerr // The node waits for the operator.
 	}
+	reasons := slices.Clone(failures)
 	for _, a := range answers {
 		reason, decided, err := d.handleAnswer(q, a)
 		if err != nil || decided {
@@ -176,6 +177,11 @@ func (d *discovery) requestJoin(ctx context.Context, config node.Configuration) 
 		if reason != "" && !slices.Contains(reasons, reason) {
 			reasons = append(reasons, reason)
 		}
+	}
+	foundCluster := slices.ContainsFunc(answers, func(a joinAnswer) bool { return a.Verdict != verdictEmpty })
+	onlyEmptyNodes := !foundCluster && len(failures) == 0
+	if d.invited && !q.HasState && onlyEmptyNodes {
+		reasons = append(reasons, invitedObjection)
 	}
 	return "cannot join: " + strings.Join(reasons, "; "), nil
 }

@@ -44,7 +44,7 @@ func (p *peerProtocol) serveInvitation(w http.ResponseWriter, r *http.Request) {
 }
 
 // invitationProblem returns why this node cannot accept an invitation. An initial member (a
-// "founder") needs none, because it is listed in its own --peers and asks to join.
+// "founder") accepts none, because it could bootstrap a cluster at the same time.
 func (p *peerProtocol) invitationProblem(i invitation) string {
 	switch own := p.node.ClusterID(); {
 	case own == i.ClusterID && (p.node.Joining() || !p.node.HasState()):
@@ -52,7 +52,7 @@ func (p *peerProtocol) invitationProblem(i invitation) string {
 	case p.node.HasState():
 		return fmt.Sprintf("%s has data of cluster %s", p.node.ID(), own)
 	case p.isInitialMember():
-		return p.node.ID() + " is a founder in its --peers and joins automatically"
+		return p.node.ID() + " is a founder in its --peers: start it with --invited"
 	case own != "":
 		return fmt.Sprintf("%s is joining cluster %s", p.node.ID(), own)
 	}

@@ -39,6 +39,7 @@ type testNode struct {
 	api             string
 	depositSettings string
 	peers           []string
+	invited         bool
 	scale           Scale
 	report          *Report
 	journal         *logtest.Log
@@ -121,6 +122,7 @@ func (p *testNode) config() Config {
 		API:       p.api,
 		Terms:     p.depositSettings,
 		Founders:  initialMembers,
+		Invited:   p.invited,
 		Scale:     p.scale,
 		Report:    p.report,
 		Objection: func() error { return p.objection },

@@ -15,10 +15,20 @@ import (
 // so that the other initial members learn the reason.
 const objectionLinger = 2 * time.Second
 
-// ownObjection returns the text of [Config.Objection], or "" if there is none or this node already
-// has a cluster.
+// invitedObjection keeps the nodes that list an invited node in their --peers from bootstrapping a
+// cluster with it.
+const invitedObjection = "a node with --invited only joins an existing cluster; " +
+	"to bootstrap a new one, start all nodes of --peers without that flag"
+
+// ownObjection returns why this node refuses to bootstrap a cluster, or "" if it does not refuse or
+// already has a cluster.
 func (p *peerProtocol) ownObjection() string {
-	if p.objection == nil || p.node.HasState() {
+	switch {
+	case p.node.HasState():
+		return ""
+	case p.invited:
+		return invitedObjection
+	case p.objection == nil:
 		return ""
 	}
 	if err := p.objection(); err != nil {

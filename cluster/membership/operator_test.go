@@ -205,7 +205,7 @@ func TestInitialMemberOrNodeWithDataDeclinesInvitation(t *testing.T) {
 		other := testNodes(t, "a1", "a2", "a3")
 		bootstrapAll(t, other)
 		requireMembershipError(t, errorOnly(leader(t, other...).cluster.Join(t.Context(), alice(), list[0].address)),
-			node.CannotJoin, "joins automatically")
+			node.CannotJoin, "start it with --invited")
 		require.Empty(t, list[0].node.ClusterID())
 		require.Contains(t, other[0].cluster.protocol.invitationProblem(invitation{ClusterID: "c0de"}),
 			"has data of cluster")

@@ -75,6 +75,8 @@ type peerProtocol struct {
 	address        string
 	initialMembers []Peer
 	pattern        Pattern
+	// invited is [Config.Invited].
+	invited bool
 	// maxLevel is 0 if the feature level has no limit.
 	maxLevel uint32
 	// scale is nil if the number of replicas is not managed.
@@ -110,6 +112,7 @@ func newPeerProtocol(cfg Config) *peerProtocol {
 		address:        cfg.Link.Advertised(),
 		initialMembers: cfg.Founders,
 		pattern:        PatternOf(cfg.Founders),
+		invited:        cfg.Invited,
 		maxLevel:       cfg.MaxFeatureLevel,
 		scale:          cfg.Scale,
 		report:         cfg.Report,

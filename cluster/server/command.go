@@ -45,7 +45,8 @@ again when their files change, and after SIGHUP.
 
 The first node of --peers bootstraps a new cluster once all of them have answered
 that they have no data. A node with data continues from it. A node without data
-joins the existing cluster; /readyz says what it waits for.
+joins the existing cluster; /readyz says what it waits for. A node with --invited
+only joins, and never bootstraps.
 
 Exit code 2 means that the flags or variables themselves are invalid. After any
 other failure, start the node again: a file or an address may only be late.`,

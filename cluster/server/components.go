@@ -255,7 +255,7 @@ func (o *options) addServices(
 		return err
 	}
 	c.freshness = node.NewFreshness(c.node)
-	c.cluster = membership.New(c.membershipConfig(o.node.maxFeatureLevel))
+	c.cluster = membership.New(c.membershipConfig(o))
 	if err := c.refuseUnsuitableCAs(ctx); err != nil {
 		return err
 	}
@@ -359,7 +359,7 @@ func (o *options) apiConfig(c *components, callers access.Config) api.Config {
 	}
 }
 
-func (c *components) membershipConfig(maxFeatureLevel uint32) membership.Config {
+func (c *components) membershipConfig(o *options) membership.Config {
 	cfg := membership.Config{
 		Node:            c.node,
 		Link:            c.link,
@@ -367,9 +367,10 @@ func (c *components) membershipConfig(maxFeatureLevel uint32) membership.Config 
 		Terms:           c.depositSettings,
 		Keys:            c.sealer.Announced,
 		Founders:        c.initialMembers,
+		Invited:         o.listen.invited,
 		Report:          &c.membershipReport,
 		Handlers:        c.memberHandlers(),
-		MaxFeatureLevel: maxFeatureLevel,
+		MaxFeatureLevel: o.node.maxFeatureLevel,
 		Logger:          c.log,
 		Objection:       c.certificates.checkCAs,
 		// Unlike the C library, Go's resolver also finds a name with a trailing dot in /etc/hosts.

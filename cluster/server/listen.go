@@ -39,7 +39,9 @@ func (o *listenOptions) bind(f *pflag.FlagSet) {
 	f.StringSliceVar(&o.peers, "peers", nil,
 		"founding members, NAME=HOST:PORT,…; "+
 			"nodes that continue the series (ks-3 after ks-2) join automatically (required)")
-	f.BoolVar(&o.invited, "invited", false, "wait for an operator to add this node (keysteward cluster join)")
+	f.BoolVar(&o.invited, "invited", false,
+		"never bootstrap a cluster, and let an operator add this node (keysteward cluster join) "+
+			"even if it is in its own --peers")
 	f.BoolVar(&o.forwardToLeader, "forward-to-leader", false,
 		"make a follower forward API requests to the leader instead of redirecting them, "+
 			"for use behind a load balancer")
