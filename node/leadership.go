@@ -17,6 +17,8 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
+var errNoSessionNumber = errors.New("expected a session number")
+
 // This file turns Raft's notices of won and lost leadership into leadership sessions ([Session]).
 // After an election, the node takes these steps:
 //
@@ -188,11 +190,13 @@ func (n *Node) beginSession(ctx context.Context) (uint64, error) {
 		if err != nil {
 			return err
 		}
+		if err := results[0].Err(); err != nil {
+			return fmt.Errorf("begin a leadership session: %w", err)
+		}
 		var ok bool
 		term, ok = results[0].Value.(uint64)
 		if !ok || term == 0 {
-			return fmt.Errorf("expected a session number, got %T: %w",
-				results[0].Value, errors.Join(results[0].Err()))
+			return fmt.Errorf("%w, got %v", errNoSessionNumber, results[0].Value)
 		}
 		return nil
 	})

@@ -56,10 +56,6 @@ func (x *trap) isSprung() bool {
 
 var errCut = errors.New("cut off")
 
-type tripper func(*http.Request) (*http.Response, error)
-
-func (f tripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
-
 // counts reports whether a request is a step: neither the watch nor a read of a periodic check.
 func counts(r *http.Request) bool {
 	return !strings.Contains(r.URL.RawQuery, "watch=") &&

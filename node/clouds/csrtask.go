@@ -189,12 +189,15 @@ func (r *csrTask) submit(ctx context.Context) (*certificates.CertificateSigningR
 	defer release()
 	r.priority.resetExpiry()
 	got, err := r.createOrGet(ctx)
-	for range maxApprovalAttempts {
+	for attempts := 0; ; attempts++ {
 		if err != nil {
 			return nil, err
 		}
 		if state, _ := certificate.Progress(r.wanted, got); state != certificate.StatePending {
 			return got, nil
+		}
+		if attempts == maxApprovalAttempts {
+			return nil, reasonErrorf(CodePendingApproval, "CSR %s keeps changing during approval", r.wanted.Name)
 		}
 		if failpoint.Enabled {
 			failpoint.Reach(PointRequestCreated)
@@ -204,8 +207,6 @@ func (r *csrTask) submit(ctx context.Context) (*certificates.CertificateSigningR
 			got, err = r.get(ctx)
 		}
 	}
-	return nil, reasonErrorf(CodePendingApproval,
-		"CSR %s keeps changing during approval", r.wanted.Name)
 }
 
 // createOrGet creates the CSR in Kubernetes, or reads it if it already exists. If the replicated

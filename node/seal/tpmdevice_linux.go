@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 
 	"github.com/google/go-tpm/tpm2/transport"
@@ -43,7 +44,11 @@ func (d *tpmDevice) Close() error {
 // Send implements transport.TPM.
 func (d *tpmDevice) Send(command []byte) ([]byte, error) {
 	return retryTPM(d.ctx, func() ([]byte, error) {
-		if n, err := unix.Write(d.fd, command); err != nil || n != len(command) {
+		n, err := unix.Write(d.fd, command)
+		if err == nil && n != len(command) {
+			err = io.ErrShortWrite
+		}
+		if err != nil {
 			return nil, fmt.Errorf("send %d of %d bytes: %w", n, len(command), err)
 		}
 		if err := d.wait(); err != nil {
@@ -51,7 +56,7 @@ func (d *tpmDevice) Send(command []byte) ([]byte, error) {
 		}
 		// The driver returns the whole response in one read.
 		answer := make([]byte, tpmMaxAnswerBytes)
-		n, err := unix.Read(d.fd, answer)
+		n, err = unix.Read(d.fd, answer)
 		if err != nil {
 			return nil, fmt.Errorf("read: %w", err)
 		}

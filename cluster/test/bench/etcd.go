@@ -112,8 +112,11 @@ func (c *etcdCluster) stop() {
 // post calls a member's JSON gateway.
 func (c *etcdCluster) post(ctx context.Context, m *etcdMember, path string, body, into any) error {
 	code, err := c.call(ctx, http.MethodPost, m.client+path, body, into)
-	if err != nil || code != http.StatusOK {
-		return fmt.Errorf("%w: status %d: %w", errEtcd, code, err)
+	if err != nil {
+		return fmt.Errorf("%w: %w", errEtcd, err)
+	}
+	if code != http.StatusOK {
+		return fmt.Errorf("%w: status %d", errEtcd, code)
 	}
 	return nil
 }

@@ -32,8 +32,11 @@ func (c *localCluster) liveHeap(ctx context.Context) (float64, error) {
 		profile, err := io.ReadAll(resp.Body)
 		_ = resp.Body.Close()
 		found := heapAlloc.FindSubmatch(profile)
-		if err != nil || found == nil {
-			return 0, fmt.Errorf("heap: status %d: %w", resp.StatusCode, err)
+		if err != nil {
+			return 0, fmt.Errorf("heap: %w", err)
+		}
+		if found == nil {
+			return 0, fmt.Errorf("%w: no heap size in an answer with status %d", errAnswer, resp.StatusCode)
 		}
 		heap, err := strconv.ParseFloat(string(found[1]), 64)
 		if err != nil {

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -97,7 +98,7 @@ func newEventPoster(w *Watcher, maxQueued, perSec, burst int) *eventPoster {
 // Keysteward nodes give identical Events the same name, so Kubernetes stores only one of them.
 func (w *Watcher) Post(namespace, name, uid string, warning bool, reason, message string) {
 	if len(message) > maxMessage {
-		message = message[:maxMessage]
+		message = strings.ToValidUTF8(message[:maxMessage], "")
 	}
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%s\x00%s\x00%d", uid, reason, message, w.period()))
 	now := metav1.NewTime(w.cfg.now())

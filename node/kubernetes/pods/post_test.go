@@ -21,6 +21,15 @@ import (
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
+func TestLongEventIsCutBetweenCharacters(t *testing.T) {
+	t.Parallel()
+	w, err := New(Config{Kubernetes: &rest.Config{Host: "https://127.0.0.1:1"}, View: newState(t, 1).View})
+	require.NoError(t, err)
+	kept := strings.Repeat("m", maxMessage-1)
+	w.Post("ns", "p", "uid", true, EventKeysRest, kept+"ä")
+	require.Equal(t, kept, (<-w.poster.queue).Message)
+}
+
 // TestEventsAreLimited posts too many Events: callers do not wait, few are sent per second, none
 // twice, and the rest is dropped.
 func TestEventsAreLimited(t *testing.T) {
