@@ -62,9 +62,11 @@ const (
 	// slashing protection file that comes with keystores still covers the keys' earlier
 	// attestations after the chain has split.
 	SplitLevel = 12
+	// NetworkChangeLevel keeps signing histories safe when an admin changes the recorded network.
+	NetworkChangeLevel = 13
 
 	// FeatureLevel is the highest level that this program supports.
-	FeatureLevel = SplitLevel
+	FeatureLevel = NetworkChangeLevel
 )
 
 // FeatureRefused means that the cluster's feature level is too low for the command.

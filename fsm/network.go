@@ -119,19 +119,25 @@ func (w clusterTxn) setNetwork(c *fsmpb.SetNetwork) Result {
 		// caller that does not know about genesis times would otherwise erase it.
 		n = withGenesisTime(n, was.GetGenesisTime())
 	}
+	if proto.Equal(was, n) {
+		return Result{}
+	}
+	doubtful := w.signing().historiesInDoubt(n)
+	if refusal := w.signing().checkNewGenesis(n, doubtful); refusal != nil {
+		return Result{Refusal: refusal}
+	}
 	otherRoot := rootsDiffer(was.GetGenesisValidatorsRoot(), n.GetGenesisValidatorsRoot())
 	if otherRoot || timesDiffer(was.GetGenesisTime(), n.GetGenesisTime()) {
 		// The recorded justified epochs were counted from another genesis.
 		w.meta.HighestJustified = 0
 		w.meta.FormerJustified = 0
 	}
-	if !proto.Equal(was, n) {
-		if !completesRecord(was, n) && w.follows(confirmationsEndWithTheNetwork) {
-			w.signing().endConfirmations()
-		}
-		w.meta.Network = n
-		w.record(auditaction.NetworkSet, w.meta.GetClusterId(), DescribeNetwork(n)+"; before: "+DescribeNetwork(was))
+	if !completesRecord(was, n) && w.follows(confirmationsEndWithTheNetwork) {
+		w.signing().endConfirmations()
 	}
+	w.signing().requireNewWatermarks(doubtful)
+	w.meta.Network = n
+	w.record(auditaction.NetworkSet, w.meta.GetClusterId(), DescribeNetwork(n)+"; before: "+DescribeNetwork(was))
 	return Result{}
 }
 

@@ -207,6 +207,7 @@ var (
 	refuseSuspensionInvalid  = reason1(Invalid, "suspension-invalid", "max", "")
 	refuseSuspensionsTooMany = reason1(TooMany, "suspensions-too-many", "max", "")
 	refuseNetworkDiffers     = reason2(ForeignChain, "network-differs", "recorded given", "")
+	refuseNetworkHasHistory  = reason2(WrongState, "network-has-history", "key keys", "")
 	refuseNetworkInvalid     = reason1(Invalid, "network-invalid", "bytes", "")
 	refuseNonceInvalid       = reason1(Invalid, "nonce-invalid", "nonce", "nonce %d")
 	refuseNonceOutdated      = reason2(StaleNonce, "nonce-outdated", "nonce next", "nonce %d: the next one is %d")

@@ -208,3 +208,10 @@ const (
 	// such a confirmation could lower a watermark on the new network.
 	confirmationsEndWithTheNetwork rule = SplitLevel
 )
+
+// These rules came with [NetworkChangeLevel].
+const (
+	// Another genesis is refused while the history of a key with an outside signer counts the
+	// former genesis's epochs. After any other doubtful change, keys get a new watermark.
+	historiesBelongToTheirGenesis rule = NetworkChangeLevel
+)

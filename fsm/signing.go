@@ -43,6 +43,8 @@ import (
 //	absent, known  unknown  The key returns, is exported again, or ran     markHistoryUnknown
 //	                        elsewhere.
 //	known          unknown  A backup is restored.                          rewindHistories
+//	known          unknown  An admin sets a network that may have another  requireNewWatermarks
+//	                        genesis.
 //	unknown        known    The key is asked to sign a new message.        decideAfterOtherSigners
 //
 // The last transition first raises the history to a watermark: the end of the epoch in which the

@@ -216,7 +216,11 @@ func TestChangeOfTheNetworkEndsAConfirmation(t *testing.T) {
 		"another chain ID":  {withRoot(1, 0), withRoot(2, 200), false},
 	} {
 		for _, hasWatermark := range []bool{false, true} {
-			r, key := movedIn(t, FeatureLevel, 0, nil)
+			level := uint32(FeatureLevel)
+			if hasWatermark && name == "another root" {
+				level = SplitLevel // Later levels refuse this change.
+			}
+			r, key := movedIn(t, level, 0, nil)
 			if test.was != nil {
 				r.ok(&fsmpb.SetNetwork{Network: test.was})
 			}

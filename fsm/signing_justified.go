@@ -60,14 +60,18 @@ func (v *View) OutsideSource(pubkey []byte) uint64 {
 	if bound := h.GetOutsideBound(); bound != nil {
 		return min(former, bound.GetJustifiedEpoch())
 	}
-	// A restore loses what the cluster knew about the key's signers. The Restored flag is a second
-	// line of defense: a key with that flag is imported, adopted, or derived before the restore.
-	k := v.Key(pubkey)
-	restored := k.GetRestored() || k.GetIndex() < v.Meta().GetRestore().GetNextIndex()
-	if IsImportedOrAdopted(k) || restored || h.GetWasOutside() {
+	if mayHaveSignedOutside(v.Meta(), v.Key(pubkey), h) {
 		return former
 	}
 	return 0
+}
+
+// mayHaveSignedOutside reports whether the key may have had a signer outside the cluster.
+func mayHaveSignedOutside(m *fsmpb.Meta, k *fsmpb.Key, h *fsmpb.SigningHistory) bool {
+	// A restore loses what the cluster knew about the key's signers. The Restored flag is a second
+	// line of defense: a key with that flag is imported, adopted, or derived before the restore.
+	restored := k.GetRestored() || k.GetIndex() < m.GetRestore().GetNextIndex()
+	return IsImportedOrAdopted(k) || restored || h.GetWasOutside()
 }
 
 // noteOutsideSigner notes in h that the key has had a signer outside the cluster that no

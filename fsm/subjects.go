@@ -72,6 +72,7 @@ type depositTxn struct{ *entryTxn }
 //   - Pauses: pause, pauseOnSlashing, pauseForPod, forgetPod, and a key's mark of its own pause
 //     (hasOwnPause, markPausedKey, markPausedKeys).
 //   - Histories: signingHistory, dropSourceBound and endConfirmations.
+//   - To a change of the network: historiesInDoubt, checkNewGenesis and requireNewWatermarks.
 //   - To restores: rewindHistories and resumeRemote.
 type signingTxn struct{ *entryTxn }
 

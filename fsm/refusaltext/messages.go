@@ -176,6 +176,10 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 		"resume those whose accounts the provider has deleted",
 	"network-differs": "the data belongs to " +
 		"the chain with genesis validators root {recorded}, not {given}",
+	"network-has-history": "cannot set another genesis: keys that may have had a signer outside the cluster " +
+		"({keys} in all, such as {key}) were asked to sign here, so their signing histories have the wrong " +
+		"network's epochs, and they could be slashed; stop the pods and this cluster, and move the keys " +
+		"into a new cluster from their former signer",
 	"network-invalid": "a network needs a chain ID " +
 		"or a genesis validators root of 32 bytes; this root has {bytes}",
 	"nonce-invalid":             "invalid nonce {nonce}",

@@ -42,8 +42,10 @@ to mainnet, create a new cluster with a new seed. A network that was reset needs
 cluster too. From feature level 12 on, you may have to repeat keys history confirm-chain
 afterwards.
 
-Do not use it if a pod has asked this cluster to sign with a key that also had another
-signer on the right network. That key's history has the wrong epochs, so it could be slashed.
+Another genesis is refused if a pod has asked this cluster to sign with a key that may have
+had a signer outside it. That key's history has the wrong epochs, so it could be slashed:
+move it into a new cluster from its former signer. A postponed genesis is accepted. A
+cluster below feature level 13 does not check this, so finish an upgrade first.
 
 First restart all members with the flags of the right network: the leader refuses a network
 that contradicts its own flags. --genesis-time alone corrects only that time, which the
