@@ -3,6 +3,7 @@ package guards
 import (
 	"encoding/json"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/ethereum/go-ethereum/common"
@@ -32,7 +33,9 @@ const lateBy = 3 * time.Second
 func (c *cluster) newBeaconNode(state beaconState) *beacontest.Node {
 	n := beacontest.New(c.T, validator.Network{ChainID: 1})
 	n.SlotsPerEpoch = slotsPerEpoch
+	n.GenesisTime = c.chain.GenesisTime
 	n.Spec = map[string]any{
+		"SECONDS_PER_SLOT":     strconv.FormatInt(c.chain.SecondsPerSlot, 10),
 		"DENEB_FORK_EPOCH":     "0",
 		"DENEB_FORK_VERSION":   "0x04000000",
 		"ELECTRA_FORK_EPOCH":   "10",

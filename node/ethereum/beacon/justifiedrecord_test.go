@@ -13,23 +13,72 @@ import (
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
-// recordJustified leads for five slots of epoch 100. The second beacon node has justified epoch
-// 10, and the first one epoch 50 unless it is changed.
-func recordJustified(t *testing.T, state *fsmtest.State, change func(*beacontest.Node)) {
+const (
+	recordedSlot = 12 * time.Second
+	// firstRecorded is the first slot of epoch 100.
+	firstRecorded = 100 * 32
+)
+
+// recording has two beacon nodes. The first has justified epoch 50, and the second epoch 10.
+type recording struct {
+	first, second *beacontest.Node
+	genesis       time.Time
+	// clockAhead is how far the leader's clock is ahead of the beacon nodes' clocks.
+	clockAhead time.Duration
+}
+
+// newRecording lets epoch 100 begin now.
+func newRecording(t *testing.T) *recording {
 	t.Helper()
-	nodes := nodesByHost{"first": beacontest.New(t, ownNetwork), "second": beacontest.New(t, ownNetwork)}
-	nodes["first"].FinalizedEpoch = 49
-	nodes["second"].FinalizedEpoch = 9
-	change(nodes["first"])
+	r := &recording{first: beacontest.New(t, ownNetwork), second: beacontest.New(t, ownNetwork)}
+	r.genesis = time.Now().Add(-firstRecorded * recordedSlot)
+	for _, n := range []*beacontest.Node{r.first, r.second} {
+		n.GenesisTime = r.genesis.Unix()
+		n.Spec["SECONDS_PER_SLOT"] = "12"
+	}
+	r.first.FinalizedEpoch = 49
+	r.second.FinalizedEpoch = 9
+	return r
+}
+
+// lead runs the recorder for a number of slots.
+func (r *recording) lead(t *testing.T, state *fsmtest.State, slots time.Duration) {
+	t.Helper()
 	cfg := Config{
 		URL: "http://first", Fallbacks: []string{"http://second"}, Network: ownNetwork,
-		HTTP: &http.Client{Transport: nodes}, Timeout: time.Minute,
+		HTTP: &http.Client{Transport: nodesByHost{"first": r.first, "second": r.second}}, Timeout: time.Minute,
 	}
-	recorder, err := NewJustifiedRecorder(cfg, time.Now().Add(-100*32*time.Second), time.Second, 32)
+	recorder, err := NewJustifiedRecorder(cfg, r.genesis.Add(-r.clockAhead), recordedSlot, 32)
 	require.NoError(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), 5500*time.Millisecond)
+	ctx, cancel := context.WithTimeout(t.Context(), slots*recordedSlot)
 	defer cancel()
 	require.NoError(t, recorder.Run(ctx, state.Session()))
+}
+
+// getBlocksAfter lets each block reach the first node at this time of its slot.
+func (r *recording) getBlocksAfter(wait time.Duration) {
+	votesWithHeadAt(firstRecorded - 1)(r.first)
+	r.first.Before = func() {
+		if slot := uint64((time.Since(r.genesis) - wait) / recordedSlot); slot > r.first.HeadSlot {
+			r.first.Extend(beacontest.Block{Slot: slot})
+		}
+	}
+}
+
+// questions returns the time within its slot of each request for the first node's votes.
+func (r *recording) questions() (times []time.Duration) {
+	for _, q := range r.first.Take("/attestation_data") {
+		times = append(times, q.At.Sub(r.genesis)%recordedSlot)
+	}
+	return times
+}
+
+// recordJustified leads for five slots of epoch 100, after it has changed the first node.
+func recordJustified(t *testing.T, state *fsmtest.State, change func(*beacontest.Node)) {
+	t.Helper()
+	r := newRecording(t)
+	change(r.first)
+	r.lead(t, state, 5)
 }
 
 // votesWithHeadAt lets the node's votes have the previous epoch as their source.
@@ -58,6 +107,7 @@ func TestHighestJustifiedEpochOfAnyNodeOfTheNetworkIsRecorded(t *testing.T) {
 
 		"before the epoch's first block": {votesWithHeadAt(100*32 - 1), 99},
 		"after that block":               {votesWithHeadAt(100 * 32), 50},
+		"far behind":                     {votesWithHeadAt(60 * 32), 99},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -1,6 +1,7 @@
 // Package beacontest is the stand-in for a beacon node in all tests. A test describes the chain in
 // a [State], and switches on [Faults]. Nodes disagree if their states differ. A request or an
-// answer that violates beacon-api.yaml fails the test.
+// answer that violates beacon-api.yaml fails the test, and so does a request that would harm a real
+// node or its other clients (rules.go).
 package beacontest
 
 import (
@@ -34,9 +35,15 @@ type Node struct {
 	Before func()
 	After  func(Request)
 
+	// IgnoreRules allows harmful requests. It is for tests that run an earlier release.
+	IgnoreRules bool
+
 	tb       testing.TB
 	mu       sync.Mutex
 	requests []Request
+	history  history
+	// firstVote is the first attestation data of the slot that was last asked for.
+	firstVote keptVote
 }
 
 // Request is a request that a node has received.
@@ -62,7 +69,7 @@ type Answer struct {
 // virtual time.
 func New(tb testing.TB, network validator.Network) *Node {
 	tb.Helper()
-	return &Node{tb: tb, State: State{
+	return &Node{tb: tb, history: newHistory(), State: State{
 		Network:       network,
 		SlotsPerEpoch: 32,
 		Fork:          "fulu",
@@ -177,7 +184,9 @@ func (n *Node) receive(op operation, q Request) (Answer, Faults) {
 	if n.Before != nil {
 		n.Before()
 	}
+	n.checkRules(op, q)
 	a := n.answer(op, q)
+	n.remember(op, q, a)
 	if n.After != nil {
 		n.After(q)
 	}

@@ -84,7 +84,7 @@ func TestEveryRouteIsChecked(t *testing.T) {
 		headState + "sync_committees?epoch=0":          {},
 		"/eth/v1/validator/duties/proposer/0":          {},
 		"/eth/v2/validator/duties/proposer/0":          {},
-		"/eth/v1/validator/attestation_data?slot=2":    {},
+		voteURI(2) + "&committee_index=0":              {},
 		"/eth/v1/validator/liveness/0":                 {body: `["0"]`},
 		"/eth/v1/beacon/headers/head":                  {},
 		"/eth/v1/beacon/blinded_blocks/1":              {},
@@ -96,7 +96,9 @@ func TestEveryRouteIsChecked(t *testing.T) {
 		op, _, err := parseRequest(t.Context(), newRequest(t.Context(), uri, tc.body), tc.body)
 		require.NoError(t, err, uri)
 		delete(untested, op.OperationID)
-		a := ask(t, newFullNode(t), uri, tc.body)
+		n := newFullNode(t)
+		n.IgnoreRules = true
+		a := ask(t, n, uri, tc.body)
 		require.Equal(t, http.StatusOK, a.Status, uri)
 		if tc.body != exit {
 			require.Error(t, op.checkAnswer(answerf("%s", strings.Replace(a.Body, `"data"`, `"other"`, 1))), uri)

@@ -137,15 +137,38 @@ func (n *Node) proposers(q Request) Answer {
 	return answerf(`{"dependent_root":"%#x","execution_optimistic":%t,"data":%s}`, Root{}, n.OptimisticAnswers, duties)
 }
 
+// keptVote is the attestation data of a slot.
+type keptVote struct {
+	slot   uint64
+	answer Answer
+}
+
+// vote answers like Prysm 7.1.6: only for the present slot, before Gloas only with a committee
+// index, and always with the slot's first answer.
 func (n *Node) vote(q Request) Answer {
 	if n.Vote == nil {
 		return notFound
 	}
 	slot := q.number("slot")
+	present, hasClock := n.slotAt(q.At)
+	_, hasIndex := q.parameters["committee_index"]
+	isOtherSlot := hasClock && slot != present
+	lacksIndex := !hasIndex && !n.runsGloas(slot)
+	if isOtherSlot || lacksIndex {
+		return Refusal(http.StatusBadRequest)
+	}
+	if n.firstVote.answer.Status == 0 || n.firstVote.slot != slot {
+		n.firstVote = keptVote{slot, n.computeVote(slot)}
+	}
+	return n.firstVote.answer
+}
+
+func (n *Node) computeVote(slot uint64) Answer {
 	epoch := slot / n.SlotsPerEpoch
+	head, _ := n.findBlock("head")
 	source, target := n.Vote(slot)
 	return answerf(`{"data":{"slot":"%d","index":"0","beacon_block_root":"%#x","source":%s,"target":%s}}`,
-		slot, Root{}, checkpoint(max(epoch, 1)-1, source), checkpoint(epoch, target))
+		slot, head.Root, checkpoint(max(epoch, 1)-1, source), checkpoint(epoch, target))
 }
 
 func (n *Node) liveness(q Request) Answer {

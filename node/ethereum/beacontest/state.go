@@ -13,7 +13,8 @@ type Root = [32]byte
 
 // State is the chain as one node sees it.
 type State struct {
-	Network       validator.Network
+	Network validator.Network
+	// GenesisTime and the length of slots in Spec tell the node when attestations are due.
 	GenesisTime   int64
 	SlotsPerEpoch uint64
 	// Spec has the other constants of the chain's configuration.

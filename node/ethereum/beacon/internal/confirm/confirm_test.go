@@ -56,7 +56,10 @@ func withJury(t *testing.T, settings Confirmation, behaviors []string, test func
 		j.Confirmer, err = NewConfirmer(cfg, settings, j.genesis, confirmSlot, 32)
 		require.NoError(t, err)
 		for _, n := range nodes {
-			n.Spec = map[string]any{"GLOAS_FORK_EPOCH": "20", "ATTESTATION_DUE_BPS_GLOAS": "2500"}
+			n.GenesisTime = j.genesis.Unix()
+			n.Spec = map[string]any{
+				"SECONDS_PER_SLOT": "12", "GLOAS_FORK_EPOCH": "20", "ATTESTATION_DUE_BPS_GLOAS": "2500",
+			}
 		}
 		j.become(behaviors...)
 		j.getBlocksAfter(0)

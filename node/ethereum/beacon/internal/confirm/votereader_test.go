@@ -1,0 +1,96 @@
+package confirm
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacontest"
+)
+
+// stopHead leaves the head of a node at a slot.
+func (j *jury) stopHead(node int, slot uint64) {
+	j.nodes[node].Set(func(n *beacontest.Node) {
+		n.Before = nil
+		n.HeadSlot = slot
+	})
+}
+
+// goToDeadline waits until the attestations of a slot are due.
+func (j *jury) goToDeadline(epoch, slot uint64) {
+	j.goTo(epoch, slot)
+	<-time.After(3 * time.Second)
+}
+
+func TestReaderAsksAgainOnlyAfterTheNodeHasCaughtUp(t *testing.T) {
+	t.Parallel()
+	withJury(t, Confirmation{1, Enforce}, []string{right}, func(j *jury) {
+		client := j.beaconNodes[0].client
+		reader := NewVoteReader(client, j.clock)
+		read := func(slot, head uint64) (asked int, vote *Vote, err error) {
+			j.stopHead(0, head)
+			j.goTo(10, slot)
+			before := len(j.questions())
+			vote, err = reader.Read(j.t.Context(), VoteQuery{
+				Slot: 10*32 + slot, Schedule: &beaconapi.Schedule{}, Now: time.Now, Head: client.SyncedHead,
+			})
+			return len(j.questions()) - before, vote, err
+		}
+		for slot, tc := range []struct {
+			head  uint64
+			asked int
+			err   error
+		}{
+			{head: 8 * 32, asked: 1},
+			{head: 8 * 32, asked: 1},
+			{head: 7 * 32, asked: 1},
+			{head: 7 * 32},
+			{head: 7*32 + 1, err: beaconapi.ErrSyncing},
+			{head: 9 * 32, asked: 1},
+		} {
+			asked, vote, err := read(5+uint64(slot), tc.head)
+			require.ErrorIs(j.t, err, tc.err, slot)
+			require.Equal(j.t, tc.asked, asked, slot)
+			if err == nil {
+				require.Equal(j.t, j.voteFor(right), *vote, slot)
+			}
+		}
+		// The node caught up and fell behind again while the reader was not used.
+		j.stopHead(0, 11*32)
+		j.goTo(14, 0)
+		_, err := reader.Read(j.t.Context(), VoteQuery{
+			Slot: 14 * 32, Schedule: &beaconapi.Schedule{}, Now: time.Now, Head: client.SyncedHead,
+		})
+		require.NoError(j.t, err)
+	})
+}
+
+// A correct node that rejects all blocks of an invalid chain falls behind in this way.
+func TestNodeThatIsFarBehindIsAskedOnceAndStillCounts(t *testing.T) {
+	t.Parallel()
+	withJury(t, Confirmation{1, Strict}, []string{right}, func(j *jury) {
+		j.stopHead(0, 7*32)
+		j.goToDeadline(10, 5)
+		stalled := j.voteFor(right)
+		for epoch := uint64(10); epoch < 14; epoch++ {
+			j.goToDeadline(epoch, 6)
+			j.requireError(wrong, ErrUnconfirmed)
+			vote := j.voteFor(right)
+			vote.Source = stalled.Source
+			require.NoError(j.t, j.Confirm(j.t.Context(), vote, time.Now()))
+		}
+		require.Len(j.t, j.questions(), 1)
+	})
+}
+
+func TestNodeThatHasMissedGloasIsStillAsked(t *testing.T) {
+	t.Parallel()
+	withJury(t, twoOfThree, []string{right, wrong, isDown}, func(j *jury) {
+		j.nodes[1].Set(func(n *beacontest.Node) { delete(n.Spec, "GLOAS_FORK_EPOCH") })
+		j.goTo(20, 5)
+		j.requireError(right, ErrUnconfirmed)
+		require.Equal(j.t, ViewDiffers, j.states()[1])
+	})
+}
