@@ -57,6 +57,39 @@ func TestFileForKeystoresKeepsTheSourceOfAnotherChainUntilItIsConfirmed(t *testi
 	require.Zero(t, file().HighestJustifiedEpoch)
 }
 
+func TestAllocationWarnsOnlyIfMostBeaconNodesAreBelowTheRecord(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		prevailing       uint64
+		known            bool
+		highest, belowIt int64
+	}{
+		"one node is on a minority fork": {prevailing: 20, known: true},
+		"most nodes are below it":        {prevailing: 9, known: true, highest: 20, belowIt: 9},
+		"no other node answers":          {highest: 20, belowIt: 7},
+	} {
+		h := seeded(t, func(c *api.Config) {
+			c.Validators.Chain = &validators.Chain{
+				GenesisTime: time.Now().Add(-30 * 32 * 12 * time.Second), SecondsPerSlot: 12, SlotsPerEpoch: 32,
+			}
+			c.Validators.JustifiedEpoch = func(context.Context, uint64) (uint64, error) { return 7, nil }
+			c.Validators.PrevailingJustified = func(context.Context, uint64) (uint64, bool) {
+				return test.prevailing, test.known
+			}
+		})
+		h.node.RaiseFeatureLevel()
+		h.assignKeys("web-0", "uid-1", 1)
+		h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveJustified{Epoch: 20, PresentEpoch: 30}))
+		request := wire.AllocationRequest{
+			Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 1, SlashingProtection: true,
+		}
+		file := read[wire.Allocation](t, h.post(request, "")).SlashingProtection
+		require.EqualValues(t, 20, *file.SourceEpoch, name)
+		require.Equal(t, test.highest, file.HighestJustifiedEpoch, name)
+		require.Equal(t, test.belowIt, file.JustifiedEpoch, name)
+	}
+}
+
 // runWithRecord runs while one beacon node calls every epoch justified.
 func (w *alarmWorld) runWithRecord(epochs int) {
 	for range epochs {

@@ -144,6 +144,7 @@ func (o *options) addBeacon(api *validators.Config) error {
 	if e != nil {
 		api.Beacon = e
 		api.JustifiedEpoch = e.JustifiedEpoch
+		api.PrevailingJustified = e.PrevailingJustified
 		api.AgreedChain = e.AgreedChain
 		api.QueueObstacle = e.QueueObstacle
 		api.IncomingOf = e.IncomingOf

@@ -49,10 +49,7 @@ func (n *Nodes) ReadHeads(ctx context.Context) *Heads {
 	var asking sync.WaitGroup
 	for _, c := range n.Clients {
 		asking.Go(func() {
-			slot, err := c.SyncedHead(limited)
-			if err == nil && !c.onNetwork.Load() {
-				err = c.CheckNetwork(limited)
-			}
+			slot, err := c.headOnNetwork(limited)
 			if err != nil {
 				return
 			}
@@ -67,6 +64,16 @@ func (n *Nodes) ReadHeads(ctx context.Context) *Heads {
 		n.heads.Store(heads)
 	}
 	return heads
+}
+
+// headOnNetwork is [Client.SyncedHead] for a node that has passed its last check of the network, or
+// passes one now.
+func (c *Client) headOnNetwork(ctx context.Context) (uint64, error) {
+	slot, err := c.SyncedHead(ctx)
+	if err == nil && !c.onNetwork.Load() {
+		err = c.CheckNetwork(ctx)
+	}
+	return slot, err
 }
 
 // failoverOrder returns the nodes in their configured order, starting at the node in use. Nodes

@@ -70,7 +70,8 @@ type Finality struct {
 	Present   uint64    `json:"present"`
 	Finalized uint64    `json:"finalized"`
 	// Justified is the justified epoch, and Head is the epoch of the beacon node's head. Both are 0
-	// before version 0.9.0.
+	// before version 0.9.0. If the beacon node in use lags in justifying, they are those on which
+	// most nodes agree. Finalized remains its own, because that is how an operator learns of it.
 	Justified uint64 `json:"justified,omitempty"`
 	Head      uint64 `json:"head,omitempty"`
 }
@@ -125,12 +126,13 @@ func (w *Watcher) readOutlook(ctx context.Context, view *fsm.View, now time.Time
 		fresh[c] = w.scheduleOf(c, schedule, present)
 		justified, finalized, err := c.Checkpoints(ctx)
 		if err == nil {
+			progress := w.checkProgress(ctx, head, uint64(justified))
 			o.Finality = Finality{
 				At:        now.UTC(),
 				Present:   present,
 				Finalized: uint64(finalized),
-				Justified: uint64(justified),
-				Head:      head / w.clock.PerEpoch,
+				Justified: progress.Justified,
+				Head:      progress.Head,
 			}
 		}
 		return errors.Join(err, w.readQueue(ctx, c, view, newQueuePredictor(schedule, w.clock, present), &o.Queue))
@@ -143,6 +145,19 @@ func (w *Watcher) readOutlook(ctx context.Context, view *fsm.View, now time.Time
 		w.update(func(s *Summary) { s.Outlook = o })
 	}
 	return reached
+}
+
+// checkProgress asks all beacon nodes if the one in use has not justified the epoch before its
+// head's.
+func (w *Watcher) checkProgress(ctx context.Context, head, justified uint64) beaconapi.Progress {
+	own := beaconapi.Progress{Head: head / w.clock.PerEpoch, Justified: justified}
+	if own.Head <= own.Justified+1 {
+		return own
+	}
+	if prevailing, known := w.outlookNodes.PrevailingProgress(ctx, w.clock.PerEpoch); known {
+		return prevailing
+	}
+	return own
 }
 
 func (o *Outlook) setForks(schedule *beaconapi.Schedule, clock beaconapi.Clock, now time.Time) {
