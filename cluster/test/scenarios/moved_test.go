@@ -11,11 +11,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestRunbookMovesMembers follows the runbook for all members, then for one.
+// TestRunbookMovesMembers follows the manual for all members, then for one.
 func TestRunbookMovesMembers(t *testing.T) {
 	t.Parallel()
 	const (
-		section = "Members have new addresses"
+		section = "Move data folders"
 		nodes   = 3
 	)
 	book := readRunbook(t)

@@ -13,8 +13,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// runbook has the commands in the indented blocks of docs/runbook.md and of the pages on operations
-// and restores, by section. It records which ones ran, so that tests can require all of them.
+// runbook has the commands in the indented blocks of docs/runbook.md and of the pages on
+// operations, machines and restores, by section. It records which ones ran, so that tests can
+// require all of them.
 type runbook struct {
 	commands map[string][]string
 	ran      map[string]bool
@@ -28,6 +29,7 @@ func readRunbook(t *testing.T) *runbook {
 	b := &runbook{commands: map[string][]string{}, ran: map[string]bool{}}
 	b.read(t, "docs/runbook.md")
 	b.read(t, "docs/operate/operations.md")
+	b.read(t, "docs/operate/machines.md")
 	b.read(t, "docs/operate/restores.md")
 	return b
 }
@@ -49,9 +51,9 @@ func (b *runbook) read(t *testing.T, page string) {
 	}
 }
 
-// run runs the command of a section that starts with begins in a shell. fill has pairs of
-// placeholders and their values.
-func (b *runbook) run(t *testing.T, l *launcher, section, begins string, fill ...string) (string, error) {
+// take returns the command of a section that starts with begins, and counts it as run. fill has
+// pairs of placeholders and their values.
+func (b *runbook) take(t *testing.T, section, begins string, fill ...string) string {
 	t.Helper()
 	var found string
 	for _, command := range b.commands[section] {
@@ -64,7 +66,13 @@ func (b *runbook) run(t *testing.T, l *launcher, section, begins string, fill ..
 	for i := 0; i < len(fill); i += 2 {
 		require.Contains(t, found, fill[i], "the command has no such placeholder")
 	}
-	cmd := exec.CommandContext(t.Context(), "/bin/sh", "-c", strings.NewReplacer(fill...).Replace(found))
+	return strings.NewReplacer(fill...).Replace(found)
+}
+
+// run runs the command that take returns in a shell.
+func (b *runbook) run(t *testing.T, l *launcher, section, begins string, fill ...string) (string, error) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "/bin/sh", "-c", b.take(t, section, begins, fill...))
 	cmd.Dir = l.Path()
 	cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(l.Binary())+string(filepath.ListSeparator)+os.Getenv("PATH"),
 		"KEYSTEWARD_SERVER="+strings.Join(l.APIs(), ","), "KEYSTEWARD_TOKEN_FILE="+l.AdminToken())
