@@ -47,8 +47,8 @@ func TestLateBlocks(t *testing.T) {
 	require.Equal(t, wanted, judged, "too few blocks came in time: use an idle machine or a longer SLOT")
 }
 
-// delayBlock stops all validator clients for the first sixth of the slot. It returns the root of the
-// slot's block, if the beacon node has that as its head before attestations are due.
+// delayBlock stops all validator clients for the first sixth of the slot. It returns the root of
+// the slot's block, if the beacon node has that as its head before attestations are due.
 func (w *devnetTest) delayBlock(t *testing.T, slot uint64) (root string, inTime bool) {
 	t.Helper()
 	signalAt := func(within time.Duration, signal syscall.Signal) {
