@@ -220,7 +220,7 @@ func (p *proposer) requireHistoryKept() {
 	t.Helper()
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		_, err := p.proxy.Sign(t.Context(), p.m.key, p.m.chain.Block(p.signed[0].slot, 1))
-		require.NotNil(t, err, "a second block was signed")
+		assert.Error(t, err, "a second block was signed")
 		require.ErrorContains(c, err, "could be slashed")
 	}, patience, pollTime)
 }
