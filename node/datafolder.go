@@ -18,6 +18,7 @@ var (
 	ErrNewerFormat   = datadir.ErrNewerFormat
 	ErrNoData        = datadir.ErrNoData
 	ErrNotOwner      = datadir.ErrNotOwner
+	ErrOutdatedCopy  = datadir.ErrOutdatedCopy
 )
 
 // Tests kill a process at these points while it upgrades its data folder.
@@ -26,6 +27,10 @@ const (
 	PointStableUncounted = datadir.PointStableUncounted
 	PointStableCounts    = datadir.PointStableCounts
 )
+
+// PointCopyMarked is where tests kill a process that has just marked its folder as an outdated
+// copy.
+const PointCopyMarked = datadir.PointMarked
 
 // DefaultMinFreeDisk is the free space required on large disks, in bytes.
 const DefaultMinFreeDisk = datadir.DefaultMinFreeDisk
@@ -70,6 +75,21 @@ func (n *Node) stopWithoutFolder(ctx context.Context, lost error) {
 		n.log.Warn("leadership transfer failed", "error", err)
 	}
 	n.fail(lost)
+}
+
+// StopAsCopy stops the node, and marks its data folder so that no node starts on it again. The
+// caller must have seen another process answer with this node's ID at its recorded address.
+//
+// The node is cut off before the mark is written, so it neither votes nor leads while that write
+// hangs, or after it has failed.
+func (n *Node) StopAsCopy(recorded string) {
+	n.link.Isolate()
+	n.fail(datadir.WithNextStep(
+		fmt.Errorf("%w: another process runs as %s at %s", ErrOutdatedCopy, n.ID(), recorded)))
+	if err := n.folder.MarkOutdated(); err != nil {
+		n.log.Error("outdated copy not marked: make sure that it never starts again",
+			"folder", n.cfg.DataDir, "error", err)
+	}
 }
 
 // diskFailed stops the node. It logs the error immediately, because the same failure may make Raft

@@ -19,6 +19,8 @@ import (
 type Inspection struct {
 	NodeID    string
 	ClusterID string
+	// OutdatedCopy is true if the folder is marked as a copy whose original was seen running.
+	OutdatedCopy bool
 	// Members are the members of the newest configuration in the log, which may not be committed.
 	Members []Member
 	// LastTerm and LastIndex identify the newest log entry. To find the node with the most recent
@@ -84,6 +86,10 @@ func (s *stoppedNode) read() error {
 	found := &s.inspection
 	found.NodeID = s.folder.NodeID()
 	var err error
+	found.OutdatedCopy, err = s.folder.Outdated()
+	if err != nil {
+		return err
+	}
 	found.FirstIndex, err = s.folder.Log.FirstIndex()
 	if err != nil {
 		return fmt.Errorf("first log entry: %w", err)

@@ -111,6 +111,7 @@ func Open(cfg Config, link *link.Link) (opened *Node, err error) {
 	if err := n.folder.OpenStores(stores); err != nil {
 		return nil, err
 	}
+	link.AnswerTwins(n.ID())
 	if err := n.startRaft(logger); err != nil {
 		return nil, err
 	}

@@ -50,6 +50,7 @@ var errNotMember = errors.New("this node is not a member according to its own da
 // log counts as committed, and entries that only the other nodes had are lost. Nobody knows what
 // the lost entries changed, so the state is treated like a restored backup: see quarantineAll.
 // Recover copies the data before it changes anything. Recover can be repeated after any failure.
+// It accepts an outdated copy, and removes its mark last.
 //
 // The error wraps [ErrNotOwner] if another user owns the data.
 func Recover(r Recovery) (done Recovered, err error) {
@@ -88,7 +89,10 @@ func Recover(r Recovery) (done Recovered, err error) {
 	if err := s.replaceData(done); err != nil {
 		return done, err
 	}
-	return done, s.folder.ForgetRestore()
+	if err := s.folder.ForgetRestore(); err != nil {
+		return done, err
+	}
+	return done, s.folder.ForgetOutdated()
 }
 
 // replaceData writes a snapshot with this node as the only member, and then empties the log. If the

@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"log/slog"
+	"net"
 	"slices"
 	"testing"
 	"time"
@@ -46,6 +47,10 @@ type testNode struct {
 	// security is nil without TLS.
 	security  *link.Security
 	objection error
+	// advertised is empty if the node advertises its address.
+	advertised string
+	// route returns the address at which a connection to an address arrives. It may be nil.
+	route func(address string) string
 
 	node    *node.Node
 	cluster *Cluster
@@ -100,7 +105,11 @@ func certificates(t *testing.T, ca *pkitest.Authority, hosts ...string) *pki.Sou
 // open opens the node without starting it.
 func (p *testNode) open() {
 	p.t.Helper()
-	p.link = rafttest.Link(p.t, p.address, "", p.security)
+	p.link = rafttest.Link(p.t, p.address, p.advertised, p.security)
+	if route := p.route; route != nil {
+		dial := p.link.Dialer
+		p.link.Dialer = func(ctx context.Context, address string) (net.Conn, error) { return dial(ctx, route(address)) }
+	}
 	log := slog.New(slog.NewTextHandler(p.journal, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	p.node = nodetest.OpenOn(p.t, p.link, node.Config{
 		Name: p.name, DataDir: p.folder, APIAdvertise: p.api, Logger: log,

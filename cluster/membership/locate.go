@@ -16,27 +16,47 @@ import (
 )
 
 // locateMembers detects members, including this one, whose address differs from the one in the Raft
-// configuration. It runs until the context ends. It sends no requests while all known addresses
-// agree.
+// configuration. It runs until the context ends, or this node turns out to be a copy. Apart from
+// the first request of the [copyCheck], it sends none while all known addresses agree.
 func locateMembers(ctx context.Context, p *peerProtocol) error {
 	// listed maps a node's name to its address according to --peers.
 	listed := make(map[string]string)
 	for _, peer := range slices.Concat(p.pattern.possibleMembers(p.initialMembers, maxOthers), p.initialMembers) {
 		listed[peer.Name] = peer.Raft
 	}
+	check := &copyCheck{peerProtocol: p}
+	checked := sync.OnceFunc(func() { close(p.copyChecked) })
 	for {
 		// The error is ignored. It occurs only while the node closes, and config then has no
 		// members.
 		config, _ := p.node.Configuration()
-		var requests sync.WaitGroup
-		for _, m := range config.Members {
-			requests.Go(func() { p.locate(ctx, m, listed[m.Name()]) })
+		self, member := config.Find(p.node.ID())
+		var doubt error
+		if member {
+			doubt = check.run(ctx, self)
 		}
-		requests.Wait()
+		checked()
+		switch {
+		case errors.Is(doubt, node.ErrOutdatedCopy):
+			return nil // The node has reported its failure.
+		case doubt != nil:
+			// A node that may be a copy must not find the other copies.
+			p.recordObstacle(ctx, self, doubt)
+		default:
+			p.locateAll(ctx, config, listed)
+		}
 		if err := sleep.For(ctx, discoveryInterval); err != nil {
 			return err
 		}
 	}
+}
+
+func (p *peerProtocol) locateAll(ctx context.Context, config node.Configuration, listed map[string]string) {
+	var requests sync.WaitGroup
+	for _, m := range config.Members {
+		requests.Go(func() { p.locate(ctx, m, listed[m.Name()]) })
+	}
+	requests.Wait()
 }
 
 // locate checks whether member m has moved, and if so makes this node use the new address. It tries
@@ -68,6 +88,12 @@ func (p *peerProtocol) locate(ctx context.Context, m node.Member, listed string)
 	if obstacle != nil && v != nil {
 		p.claimedAddresses.LoadOrStore(m.ID, v)
 	}
+	p.recordObstacle(ctx, m, obstacle)
+}
+
+// recordObstacle remembers why this node does not use the member's new address, and logs each
+// reason once. obstacle may be nil.
+func (p *peerProtocol) recordObstacle(ctx context.Context, m node.Member, obstacle error) {
 	previous := p.moveObstacleOf(m)
 	p.moveObstacles.Store(m.ID, obstacle)
 	if obstacle == nil || ctx.Err() != nil {
@@ -103,11 +129,9 @@ func (p *peerProtocol) hasMoved(
 	case errors.Is(err, link.ErrVacant), err == nil && old.ID != m.ID:
 		// The member has left its old address.
 	case err != nil:
-		return false, fmt.Errorf(
-			"%s is at %s, but a program that may be the same member still listens at its old address %s: stop that one",
-			m.ID, address, m.Address)
+		return false, stillListens(m.ID, address, m.Address)
 	case old.Raft != found.Raft:
-		return false, fmt.Errorf("%s runs twice, at %s and at %s: stop the copy and delete its data folder",
+		return false, fmt.Errorf("%s runs twice, at %s and at %s: stop the copy and set its data folder aside",
 			m.ID, m.Address, address)
 	case !byOperator || found.Raft != address:
 		return false, nil

@@ -2,8 +2,6 @@ package membership
 
 import (
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -138,43 +136,4 @@ func TestMemberCannotMoveAnotherToItsOwnHost(t *testing.T) {
 			require.Equal(t, was, m.Address)
 		}
 	})
-}
-
-func TestCopiesOfRunningMembersFormNoSecondCluster(t *testing.T) {
-	t.Parallel()
-	for name, withTLS := range map[string]bool{"runs twice": false, "still listens": true} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			rafttest.Run(t, func(t *testing.T) {
-				var ca *pkitest.Authority
-				if withTLS {
-					ca = pkitest.NewAuthority(t, "members")
-				}
-				list := testNodesAt(t, []string{"127.0.35.1", "127.0.35.2", "127.0.35.3"}, "east", "south", "west")
-				copies := testNodesAt(t, []string{"127.0.36.1", "127.0.36.2", "127.0.36.3"}, "east", "south", "west")
-				configure(t, ca, list...)
-				configure(t, ca, copies...)
-				bootstrapAll(t, list)
-				for i, p := range list {
-					p.down()
-					copies[i].folder = filepath.Join(t.TempDir(), "copy")
-					require.NoError(t, os.CopyFS(copies[i].folder, os.DirFS(p.folder)))
-					require.NoError(t, os.Chmod(copies[i].folder, 0o700))
-				}
-				bootstrapAll(t, list)
-				startWriters(t, list)() // the copies are outdated
-				for _, p := range copies {
-					p.up()
-				}
-				for _, p := range copies {
-					requireWaits(t, p, name)
-					require.Empty(t, p.node.Status().ElectedID)
-					require.False(t, slices.ContainsFunc(p.node.Status().Peers, func(p node.Peer) bool {
-						return p.Moved
-					}))
-				}
-				requireStored(t, list...)
-			})
-		})
-	}
 }

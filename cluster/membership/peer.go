@@ -51,6 +51,8 @@ type Identity struct {
 	Restore uint64 `json:"restore,omitempty"`
 	// Raft is the address that the node advertises. Older versions omit it.
 	Raft string `json:"raft,omitempty"`
+	// Process tells two processes with the same ID apart. Older versions omit it.
+	Process string `json:"process,omitempty"`
 	// Founders lists the initial members: it is the node's --peers list. The nodes in that list
 	// compare their lists before they bootstrap a cluster.
 	Founders string `json:"founders"`
@@ -71,6 +73,7 @@ const (
 // peerProtocol implements the protocol between members: HTTP on the members' port.
 type peerProtocol struct {
 	node *node.Node
+	link *link.Link
 	// address is this node's advertised Raft address.
 	address        string
 	initialMembers []Peer
@@ -93,6 +96,8 @@ type peerProtocol struct {
 	claimedAddresses sync.Map
 	// moveObstacles maps a member's ID to an error that says why its new address is not used.
 	moveObstacles sync.Map
+	// copyChecked is closed after the first round of the [copyCheck].
+	copyChecked chan struct{}
 
 	mu sync.Mutex
 	// loggedVerdicts has the last logged answer to each node's join request, by node name. A
@@ -109,6 +114,8 @@ type peerProtocol struct {
 func newPeerProtocol(cfg Config) *peerProtocol {
 	p := &peerProtocol{
 		node:           cfg.Node,
+		link:           cfg.Link,
+		copyChecked:    make(chan struct{}),
 		address:        cfg.Link.Advertised(),
 		initialMembers: cfg.Founders,
 		pattern:        PatternOf(cfg.Founders),
@@ -197,6 +204,7 @@ func (p *peerProtocol) serveIdentity(w http.ResponseWriter, _ *http.Request) {
 		Mark:         lastMark(p.node),
 		Restore:      p.node.LastRestore(),
 		Raft:         p.address,
+		Process:      p.link.Process(),
 		Founders:     formatPeers(p.initialMembers),
 		Objection:    p.ownObjection(),
 	})

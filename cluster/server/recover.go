@@ -45,6 +45,7 @@ from the time of the node's last entry.
 
 This is also the only safe way to start from volume snapshots or other copies of data
 folders. Started as they are, they forget what was signed since, and validators are slashed.
+A folder that is marked as an outdated copy is accepted, and loses the mark.
 
  1. Stop ALL nodes and prevent them from starting: with their old data, the others could
     form a second cluster.
@@ -93,6 +94,8 @@ type recoverResult struct {
 	LastIndex uint64 `json:"lastIndex"`
 	// Members maps IDs to Raft addresses.
 	Members map[string]string `json:"members"`
+	// OutdatedCopy is true if the folder is marked as a copy whose original was seen running.
+	OutdatedCopy bool `json:"outdatedCopy,omitempty"`
 	// Copy is the folder with the previous data. It is set only by a recovery.
 	Copy string `json:"copy,omitempty"`
 }
@@ -103,12 +106,13 @@ func newRecoverResult(i node.Inspection, copied string) recoverResult {
 		members[m.ID] = m.Address
 	}
 	return recoverResult{
-		Node:      i.NodeID,
-		ClusterID: i.ClusterID,
-		LastTerm:  i.LastTerm,
-		LastIndex: i.LastIndex,
-		Members:   members,
-		Copy:      copied,
+		Node:         i.NodeID,
+		ClusterID:    i.ClusterID,
+		LastTerm:     i.LastTerm,
+		LastIndex:    i.LastIndex,
+		Members:      members,
+		OutdatedCopy: i.OutdatedCopy,
+		Copy:         copied,
 	}
 }
 
@@ -201,6 +205,9 @@ func showInspection(w io.Writer, i node.Inspection) {
 	row := func(name, format string, args ...any) { fmt.Fprintf(t, "%s\t%s\n", name, fmt.Sprintf(format, args...)) }
 	row("node", "%s", i.NodeID)
 	row("cluster", "%s", i.ClusterID)
+	if i.OutdatedCopy {
+		row("outdated copy", "its original was seen running, and may have newer data: prefer that folder")
+	}
 	row("last entry", "term %d, index %d", i.LastTerm, i.LastIndex)
 	if !i.LastAt.IsZero() {
 		row("time of the last entry", "%s", i.LastAt.UTC().Format(time.RFC3339))

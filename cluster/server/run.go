@@ -15,10 +15,13 @@ import (
 // new work, transfers leadership, waits for load balancers to notice (--drain), and finishes the
 // open requests.
 func (c *components) run(ctx context.Context, o *nodeOptions) error {
-	c.node.Start(c.controllers()...)
+	controllers := c.controllers()
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	g, background := errgroup.WithContext(background)
+	g.Go(func() error { return c.cluster.Run(background) })
+	c.cluster.AwaitCopyCheck(background)
+	c.node.Start(controllers...)
 	for _, run := range c.backgroundTasks() {
 		g.Go(func() error { return run(background) })
 	}
@@ -60,7 +63,6 @@ func (c *components) backgroundTasks() []func(context.Context) error {
 		func(ctx context.Context) error { c.overview.Reports.Run(ctx, c.node.Status); return nil },
 		func(ctx context.Context) error { c.freshness.Run(ctx); return nil },
 		func(ctx context.Context) error { c.node.WallClock().Run(ctx); return nil },
-		c.cluster.Run,
 		c.logUnlockedMemory,
 	}
 	for _, source := range c.certificates.sources() {

@@ -2,6 +2,7 @@ package link
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -46,6 +47,7 @@ type Link struct {
 	listener net.Listener
 	auth     *memberAuth // auth is nil without TLS.
 	address  raft.ServerAddress
+	process  string
 	raft     *protocolListener
 	peer     *protocolListener
 	terms    *protocolListener
@@ -59,6 +61,8 @@ type Link struct {
 
 	mu   sync.Mutex
 	open map[*linkConn]struct{}
+	// isolated is true once the link accepts and opens no more connections.
+	isolated bool
 	// accepted is the number of open incoming connections.
 	accepted int
 	// pending lists the incoming connections that were not passed to a protocol yet, oldest first.
@@ -96,6 +100,7 @@ func Serve(l net.Listener, advertise string, security *Security) (*Link, error) 
 		return nil, fmt.Errorf("listen for members on %s: %w", l.Addr(), errNotLoopback)
 	}
 	k := &Link{listener: l, address: raft.ServerAddress(advertise), open: make(map[*linkConn]struct{})}
+	k.process = rand.Text()
 	if security != nil {
 		k.auth = newMemberAuth(*security)
 	}
@@ -143,23 +148,32 @@ func (k *Link) Addr() net.Addr { return k.listener.Addr() }
 // Advertised returns the address at which other members reach this one.
 func (k *Link) Advertised() string { return string(k.address) }
 
-// Close closes the port and all connections, and waits for its goroutines.
-func (k *Link) Close() error {
+// Isolate closes all connections and allows no new ones, for good. The port stays open until Close.
+func (k *Link) Isolate() {
 	k.mu.Lock()
-	first := k.ctx.Err() == nil
-	k.cancel()
+	k.isolated = true
 	conns := make([]*linkConn, 0, len(k.open))
 	for c := range k.open {
 		conns = append(conns, c)
 	}
 	k.mu.Unlock()
+	for _, c := range conns {
+		_ = c.Close()
+	}
+}
+
+// Close closes the port and all connections, and waits for its goroutines.
+func (k *Link) Close() error {
+	k.mu.Lock()
+	first := k.ctx.Err() == nil
+	k.cancel()
+	k.isolated = true
+	k.mu.Unlock()
 	var err error
 	if first {
 		err = k.listener.Close()
 	}
-	for _, c := range conns {
-		_ = c.Close()
-	}
+	k.Isolate()
 	k.running.Wait()
 	if err != nil {
 		return fmt.Errorf("close member port: %w", err)
@@ -186,16 +200,16 @@ func (k *Link) accept() {
 	}
 }
 
-// register starts tracking an incoming connection. If the link is closed or has too many
+// register starts tracking an incoming connection. If the link is isolated or has too many
 // connections, register closes the connection and returns nil.
 func (k *Link) register(conn net.Conn) *linkConn {
 	c := &linkConn{Conn: conn, raw: conn, link: k, incoming: true}
 	if k.auth != nil {
 		// The handshake happens later, in receiveHello.
-		c.Conn = tls.Server(conn, k.auth.config)
+		c.Conn = tls.Server(conn, k.auth.config.Load())
 	}
 	k.mu.Lock()
-	if k.ctx.Err() != nil || k.accepted >= maxAccepted {
+	if k.isolated || k.accepted >= maxAccepted {
 		k.mu.Unlock()
 		_ = conn.Close()
 		return nil
@@ -303,7 +317,7 @@ func (k *Link) dial(ctx context.Context, address string, protocol byte, target s
 		c.Conn = tls.Client(conn, config)
 	}
 	k.mu.Lock()
-	closed := k.ctx.Err() != nil
+	closed := k.isolated
 	if !closed {
 		k.open[c] = struct{}{}
 	}

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -59,7 +60,7 @@ var ErrNotMember = errors.New("not authenticated as a member")
 // memberAuth authenticates incoming and outgoing connections.
 type memberAuth struct {
 	Security
-	config  *tls.Config // config is used for incoming connections.
+	config  atomic.Pointer[tls.Config] // config is used for incoming connections.
 	refused *rate.Limiter
 	count   *prometheus.CounterVec
 
@@ -77,7 +78,7 @@ func newMemberAuth(s Security) *memberAuth {
 		Name: "keysteward_member_connections_refused_total",
 		Help: "Rejected connections on the member port, by reason: certificate, handshake.",
 	}, []string{"reason"})
-	g.config = &tls.Config{
+	g.config.Store(&tls.Config{
 		MinVersion: tls.VersionTLS13,
 		Time:       failpoint.Now,
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
@@ -90,7 +91,7 @@ func newMemberAuth(s Security) *memberAuth {
 		VerifyConnection:       g.verifyClient,
 		SessionTicketsDisabled: true,
 		NextProtos:             []string{alpnRaft, alpnPeer},
-	}
+	})
 	return g
 }
 

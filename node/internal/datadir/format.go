@@ -20,6 +20,7 @@ import (
 //
 //	1  no such file: term and vote are in the log store only
 //	2  term and vote are in package stablestore, with a copy in the log store
+//	9  the same as 2, but the folder is an outdated copy (see outdatedFormat)
 //
 // Versions that support only format 1 can run on a folder of format 2: they ignore the file.
 const (
@@ -39,7 +40,16 @@ const (
 	PointStableCounts    failpoint.Name = "stable-counts"
 )
 
+// format returns the format of the data, whether or not the folder is an outdated copy.
 func (f *Folder) format() (int, error) {
+	format, err := f.storedFormat()
+	if format == outdatedFormat {
+		return dataFormat, nil
+	}
+	return format, err
+}
+
+func (f *Folder) storedFormat() (int, error) {
 	path := filepath.Join(f.path, formatFile)
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -52,7 +62,7 @@ func (f *Folder) format() (int, error) {
 	if err != nil || format < dataFormat {
 		return 0, fmt.Errorf("%w: invalid format in %s: %.20q", ErrDamaged, path, text)
 	}
-	if format > dataFormat {
+	if format > dataFormat && format != outdatedFormat {
 		return 0, fmt.Errorf(
 			"%s: %w: format %d, this version supports up to %d; start the version that wrote it, or a newer one",
 			f.path, ErrNewerFormat, format, dataFormat)

@@ -9,12 +9,18 @@ import (
 const emptyFolderStep = "If the other members are a majority, start this node with an empty data " +
 	"folder: docs/runbook.md#a-disk-is-lost. Never empty the folders of half of the voters or more"
 
+const outdatedCopyStep = "It would sign from an old state, so it does not start again. To move the member, stop " +
+	"the original and copy it again, into a new folder. Otherwise set this folder aside and keep it, " +
+	"since keysteward cluster recover accepts it: docs/runbook.md#a-node-is-a-copy"
+
 // WithNextStep appends advice for the operator to an error about the data folder.
 func WithNextStep(err error) error {
 	var step string
 	switch {
 	case errors.Is(err, ErrFolderLost):
 		step = "If it was only unmounted or moved, restore it and start the node again. " + emptyFolderStep
+	case errors.Is(err, ErrOutdatedCopy):
+		step = outdatedCopyStep
 	case errors.Is(err, ErrDamaged):
 		step = emptyFolderStep
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):

@@ -25,8 +25,12 @@ type StoreConfig struct {
 }
 
 // OpenStores verifies all data, removes what a crash has left behind, upgrades the format, and
-// opens the stores for a node that starts. The folder must be closed even after an error.
+// opens the stores for a node that starts. It refuses an outdated copy. The folder must be closed
+// even after an error.
 func (f *Folder) OpenStores(cfg StoreConfig) (err error) {
+	if err := f.refuseOutdated(); err != nil {
+		return err
+	}
 	if err := f.Verify(cfg.Logger); err != nil {
 		return err
 	}
