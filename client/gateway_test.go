@@ -74,3 +74,21 @@ func TestPodOutlastsTheErrorsOfAGateway(t *testing.T) {
 	_, err = c.RenewLease(t.Context(), "default", "a", "u", true)
 	require.True(t, IsType(err, TypeLeasesOff), "the cluster has the last word: %v", err)
 }
+
+func TestOutcomeOfAskingForASerialIsNeverUnknown(t *testing.T) {
+	t.Parallel()
+	for name, fail := range map[string]func(http.ResponseWriter){
+		"bad gateway": func(w http.ResponseWriter) { w.WriteHeader(http.StatusBadGateway) },
+		"no answer":   func(http.ResponseWriter) { panic(http.ErrAbortHandler) },
+	} {
+		cluster := clienttest.Start(t, 1)
+		cluster.Intercept = func(_ int, w http.ResponseWriter, _ *http.Request) bool {
+			fail(w)
+			return true
+		}
+		c, _ := connect(t, cluster)
+		_, err := c.CertificateSerial(t.Context(), KubeconfigOptions{Project: "p", Cloud: "c", Reference: "r"})
+		require.ErrorIs(t, err, ErrUnavailable, name)
+		require.NotErrorIs(t, err, ErrOutcomeUnknown, name)
+	}
+}

@@ -57,8 +57,8 @@ var (
 	// ErrRedirect is wrapped when a server redirects to an origin that is not a member, or
 	// from https to http. Nothing was sent there.
 	ErrRedirect = errors.New("redirect rejected")
-	// ErrAnswer is wrapped when an answer does not match the request, or is inconsistent. The
-	// client discards such an answer.
+	// ErrAnswer is wrapped when an answer does not match the request, is inconsistent, or shows
+	// that the server's URL has the wrong port or scheme. The client discards such an answer.
 	ErrAnswer = errors.New("the server's answer cannot be trusted")
 )
 

@@ -227,7 +227,7 @@ func (s *callState) keepReason(server string, connected bool) bool {
 		if _, answered := errors.AsType[*Problem](reason); !answered || s.call.once {
 			return false
 		}
-		s.uncertain = s.uncertain || s.call.method != http.MethodGet
+		s.uncertain = s.uncertain || !s.call.isRead()
 	}
 	s.last = reason
 	s.failures = slices.Concat(s.failures, s.previousFailures)
@@ -267,7 +267,7 @@ func (s *callState) record(server string, r reply, err error) (final bool) {
 		return true
 	}
 	if p, ok := errors.AsType[*Problem](err); ok {
-		if mayHaveActed(p) && s.call.method != http.MethodGet && s.call.method != http.MethodHead {
+		if mayHaveActed(p) && !s.call.isRead() {
 			s.uncertain = true
 		}
 		if !isTemporary(p.Status) && !s.call.retriesAfterGatewayError(p) {
@@ -279,10 +279,11 @@ func (s *callState) record(server string, r reply, err error) (final bool) {
 		if wait := retryAfter(r.header); wait > 0 && (s.retryAfter == 0 || wait < s.retryAfter) {
 			s.retryAfter = wait
 		}
-	} else if s.call.method != http.MethodGet && !neverSent(err) {
+	} else if !s.call.isRead() && !neverSent(err) {
 		s.uncertain = true
 	}
-	if isPermanentFailure(err) {
+	triesAgain := s.call.retryGatewayErrors && isWrongPort(err)
+	if isPermanentFailure(err) && !triesAgain {
 		s.skipped[server] = true
 	}
 	return false
@@ -394,12 +395,13 @@ func neverSent(err error) bool {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		return true
 	}
-	failedBeforeProcessing := isPermanentFailure(err) && !errors.Is(err, ErrAnswer)
+	mayBeProcessed := errors.Is(err, ErrAnswer) && !isWrongPort(err)
+	failedBeforeProcessing := isPermanentFailure(err) && !mayBeProcessed
 	return errors.Is(err, errLoop) || errors.Is(err, errNoConnection) || failedBeforeProcessing
 }
 
 // isPermanentFailure reports whether a server will fail every time: because of its certificate, its
-// protocol, a missing permission to connect, or a redirect to an untrusted server.
+// protocol, a wrong port, a missing permission to connect, or a redirect to an untrusted server.
 func isPermanentFailure(err error) bool {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	op, ok := errors.AsType[*net.OpError](err)

@@ -43,7 +43,9 @@ type call struct {
 	limit int64
 	// retryForever makes the call retry until the context ends, regardless of Config.RetryFor.
 	retryForever bool
-	// retryGatewayErrors makes a call with a time limit retry after any error of a gateway.
+	// retryGatewayErrors makes a call with a time limit retry after any error that does not come
+	// from the API, even that of a wrong port. A lease must use all of its time, because only some
+	// of the backends of a load balancer may be wrong.
 	retryGatewayErrors bool
 	// onRetry receives the reasons why this call is delayed. If it is nil, Config.Trouble receives
 	// them.
@@ -66,6 +68,9 @@ type call struct {
 	// with callState.silent.
 	silent map[string]bool
 }
+
+// isRead reports whether the request changes nothing, so that its outcome is never unknown.
+func (q call) isRead() bool { return q.method == http.MethodGet || q.method == http.MethodHead }
 
 // reply is a server's HTTP response, with what happened on the way to it.
 type reply struct {
@@ -108,6 +113,9 @@ func (c *Client) send(ctx context.Context, target *url.URL, q call) (reply, erro
 		limit = maxAnswer
 	}
 	body, err := io.ReadAll(io.LimitReader(response.Body, limit+1))
+	if err := checkPort(target, response.StatusCode, body); err != nil {
+		return reply{}, err
+	}
 	if err != nil {
 		return reply{}, sendError(ctx, limited, target, err)
 	}

@@ -34,7 +34,8 @@ func markRefused(err error, uncertain bool) error {
 	fromKeysteward := answered && p.Type != typeBlank
 	isClientError := fromKeysteward && p.Status >= 400 && p.Status < 500
 	definite := isClientError && p.Status != http.StatusRequestTimeout && !isTemporary(p.Status)
-	if !uncertain && (definite || errors.Is(err, ErrKeysLost) || errors.Is(err, ErrRequest)) {
+	notReceived := errors.Is(err, ErrKeysLost) || errors.Is(err, ErrRequest) || isWrongPort(err)
+	if !uncertain && (definite || notReceived) {
 		return refusedError{err}
 	}
 	return err

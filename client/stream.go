@@ -62,6 +62,9 @@ func (c *Client) sendStream(ctx context.Context, target *url.URL, q call) (reply
 		return r, nil
 	}
 	r.body, err = io.ReadAll(io.LimitReader(body, maxAnswer))
+	if err := checkPort(target, r.status, r.body); err != nil {
+		return reply{}, err
+	}
 	if err != nil {
 		return r, streamError(ctx, watched, target, err)
 	}
