@@ -13,7 +13,7 @@
 //
 // # Unreachable cluster
 //
-// While the cluster is unreachable, a cached certificate is used until it expires. The plugin
-// retries at most every 30 s, and each retry takes at most 5 s. If the cluster answers that the
-// user has no certificate, the cached one is deleted.
+// While the cluster is unreachable or cannot be verified, a cached certificate is used until it
+// expires. The plugin retries at most every 30 s, and each retry takes at most 5 s. If the cluster
+// answers that the user has no certificate, the cached one is deleted.
 package credential

@@ -5,9 +5,11 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -49,8 +51,8 @@ access token, in ` + UserTokenVariable + `, overrides all other credentials.
 The certificate is cached in a file that only you can read, in keysteward/credentials of
 $XDG_CACHE_HOME (or ~/.cache; macOS: ~/Library/Caches; Windows: %LocalAppData%).
 After --cache-for, the command checks whether the cluster has a newer one. While the
-cluster is unreachable, the cached certificate is used until it expires. If the cluster
-rejects the request, the cached certificate is deleted.
+cluster is unreachable or shows an invalid certificate, the cached certificate is used until
+it expires. If the cluster rejects the request, the cached certificate is deleted.
 
 With --sso-context, the only credential is the session of "keysteward login --sso", and the
 cache lies beside it. If the session has ended, the command signs in again in a browser.
@@ -226,13 +228,27 @@ func classifyError(err error) credential.Meaning {
 	case errors.Is(err, client.ErrUnavailable), errors.Is(err, context.DeadlineExceeded),
 		answered && problem.Status >= 500:
 		return credential.Away
-	case errors.Is(err, client.ErrAnswer), errors.Is(err, client.ErrRedirect):
-		// A gateway answered in place of the servers, with its own page or with a redirect.
+	case errors.Is(err, client.ErrAnswer), errors.Is(err, client.ErrRedirect), isUnverifiedServer(err):
+		// Only Keysteward can refuse, and nothing shows that Keysteward has answered. It may be a
+		// gateway with its own page, a redirect, or a bad certificate.
 		return credential.Away
 	case answered:
 		return credential.Gone
 	}
 	return credential.Failed
+}
+
+// isUnverifiedServer reports whether a TLS handshake has failed because the server showed no valid
+// certificate. No request was sent then.
+func isUnverifiedServer(err error) bool {
+	_, invalid := errors.AsType[*tls.CertificateVerificationError](err)
+	_, noTLS := errors.AsType[tls.RecordHeaderError](err)
+	op, isNetwork := errors.AsType[*net.OpError](err)
+	// A gateway without a certificate for the name sends a TLS alert. An alert that mentions a
+	// certificate is about the caller's own, which the server has refused.
+	isAlert := isNetwork && op.Op == "remote error"
+	lacksCertificate := isAlert && !strings.Contains(op.Err.Error(), "certificate")
+	return invalid || noTLS || lacksCertificate
 }
 
 // cache opens the credential cache for this combination of cloud, cluster and connection.
