@@ -48,6 +48,9 @@ type Account struct {
 	// Former is the namespace of an earlier account, which has lost its permissions to this one. It
 	// is usually empty.
 	Former string
+	// Unchecked says why Kubernetes could not be asked whether it accepts the token. It is usually
+	// nil.
+	Unchecked error
 }
 
 //go:embed account.yaml
@@ -56,7 +59,7 @@ var manifests string
 // Create applies the account's manifests in a namespace, which it creates if necessary. If
 // namespace is empty, the account stays where it is, and a new one goes to [DefaultNamespace]. The
 // argument admin is an administrator's flattened kubeconfig, which may run an exec plugin. A
-// repeated call returns the same token.
+// repeated call returns the same token, or an error if Kubernetes no longer accepts that token.
 func Create(ctx context.Context, admin []byte, namespace string) (Account, error) {
 	api, err := connect(admin)
 	if err != nil {
@@ -72,9 +75,21 @@ func Create(ctx context.Context, admin []byte, namespace string) (Account, error
 	if current != account.Namespace {
 		account.Former = current
 	}
-	token, err := applyAll(ctx, api, account.Namespace, account.Former != "")
+	moves := account.Former != ""
+	token, err := applyAll(ctx, api, account.Namespace, moves)
 	if err != nil {
 		return Account{}, fmt.Errorf(failed, err)
+	}
+	err = review(ctx, api, token)
+	if errors.Is(err, errRejected) {
+		return Account{}, explainRejection(err, account.Namespace)
+	}
+	account.Unchecked = err
+	if moves {
+		// The former account keeps its permissions until the new one has a usable token.
+		if err := bind(ctx, api, account.Namespace); err != nil {
+			return Account{}, fmt.Errorf(failed, err)
+		}
 	}
 	account.Cluster, err = WithToken(admin, token)
 	return account, err
@@ -126,10 +141,9 @@ func connect(flat []byte) (*rest.RESTClient, error) {
 }
 
 // applyAll applies the manifests, waits until Kubernetes has put the token into the Secret, and
-// returns the token. If the account moves, the former one keeps its permissions until the new one
-// has a token.
+// returns the token. If the account moves, it leaves out the binding.
 func applyAll(ctx context.Context, api *rest.RESTClient, namespace string, moves bool) (string, error) {
-	documents := strings.Split(strings.ReplaceAll(manifests, DefaultNamespace, strconv.Quote(namespace)), "---\n")
+	documents := manifestsIn(namespace)
 	var account, other metav1.PartialObjectMetadata
 	if err := ensureNamespace(ctx, api, namespace); err != nil {
 		return "", err
@@ -141,19 +155,25 @@ func applyAll(ctx context.Context, api *rest.RESTClient, namespace string, moves
 	if err := apply(ctx, api, rbacPath, "clusterroles", documents[1], &other); err != nil {
 		return "", err
 	}
-	bind := func() error { return apply(ctx, api, rbacPath, "clusterrolebindings", documents[2], &other) }
 	if !moves {
 		// Create the binding early, so that the API server's authorizer knows it by the time the
 		// token is first used.
-		if err := bind(); err != nil {
+		if err := bind(ctx, api, namespace); err != nil {
 			return "", err
 		}
 	}
-	token, err := awaitToken(ctx, api, namespace, documents[3], account.UID)
-	if err == nil && moves {
-		err = bind()
-	}
-	return token, err
+	return awaitToken(ctx, api, namespace, documents[3], account.UID)
+}
+
+// manifestsIn returns the documents of account.yaml for an account in the given namespace.
+func manifestsIn(namespace string) []string {
+	return strings.Split(strings.ReplaceAll(manifests, DefaultNamespace, strconv.Quote(namespace)), "---\n")
+}
+
+// bind gives the permissions to the account in a namespace, and takes them from any other.
+func bind(ctx context.Context, api *rest.RESTClient, namespace string) error {
+	var stored metav1.PartialObjectMetadata
+	return apply(ctx, api, rbacPath, "clusterrolebindings", manifestsIn(namespace)[2], &stored)
 }
 
 func awaitToken(
@@ -201,12 +221,14 @@ func apply(ctx context.Context, api *rest.RESTClient, prefix, resource, manifest
 	return nil
 }
 
+var errNotKubernetes = errors.New("the answer is not from a Kubernetes API server")
+
 func decode(result rest.Result, into any) error {
 	if err := result.Error(); err != nil {
 		return err
 	}
 	if body, _ := result.Raw(); json.Unmarshal(body, into) != nil {
-		return errors.New("the answer is not from a Kubernetes API server")
+		return errNotKubernetes
 	}
 	return nil
 }

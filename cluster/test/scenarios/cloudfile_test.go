@@ -77,8 +77,6 @@ func TestCloudInThreeCommands(t *testing.T) {
 	requireAnswer(bob, "list pods", "keysteward: the access token of this kubeconfig has expired or was revoked")
 	requireAnswer(alice, "list pods", "yes")
 
-	// The account moves to another namespace and stays there. The next registration finds no
-	// signer.
 	d.must("clouds", "terminate", "shop", "web", "--wait")
 	d.must("clouds", "delete", "shop", "web")
 	register := func(flags ...string) []string {
@@ -86,11 +84,27 @@ func TestCloudInThreeCommands(t *testing.T) {
 			"clusters", "register", "acme", "eu", "--kubeconfig", kube.AdminKubeconfig, "--create-account",
 		}, flags...)
 	}
+	// A token whose signature does not match is what a replaced key for service accounts leaves.
+	secret := func(verb string, flags ...string) string {
+		args := []string{"--namespace", "kube-system", verb, "secret", "keysteward-registered"}
+		return d.mustKubectl(kube.AdminKubeconfig, append(args, flags...)...)
+	}
+	token := secret("get", "-o", "go-template={{.data.token | base64decode}}")
+	deadToken := token[:strings.LastIndex(token, ".")] + ".AAAA"
+	secret("patch", "--patch", `{"stringData": {"token": "`+deadToken+`"}}`)
+	refusal, err := d.keysteward(t, "clouds", register("--no-check")...)
+	require.Error(t, err)
+	require.Contains(t, refusal, "kubectl delete secret keysteward-registered --namespace kube-system")
+	secret("delete")
+	require.NotContains(t, d.must("clouds", register("--no-check")...), "warning")
+
+	// The account moves to another namespace and stays there. The next registration finds no
+	// signer.
 	require.Contains(t, d.must("clouds", register("--account-namespace", "kube-keysteward", "--no-check")...),
 		"namespace kube-system has lost its permissions")
 	d.must("clouds", "clusters", "delete", "acme", "eu")
 	kube.StopSigner()
-	_, err := d.keysteward(t, "clouds", register("--account-namespace", "kube-other", "--timeout", "1s")...)
+	_, err = d.keysteward(t, "clouds", register("--account-namespace", "kube-other", "--timeout", "1s")...)
 	require.Error(t, err, "no controller creates a token, so the account must not move")
 	require.Regexp(t, "(?s)service account kube-keysteward/.*users get tokens", d.must("clouds", register()...))
 	cloud = "api"

@@ -33,7 +33,8 @@ on this machine. The command creates the service account ` + kubeaccount.Name + 
 with the permissions that Keysteward needs, and sends its token. That account can grant
 any permission, so it is as powerful as an administrator, and so is anyone who can read
 the Secrets of --account-namespace. Choose a name that begins with kube-, such as
-kube-keysteward, because no logical cloud can have such a namespace.
+kube-keysteward, because no logical cloud can have such a namespace. If Kubernetes no longer
+accepts the account's token, the command fails and names the Secret to delete.
 
 A missing provider is created. Registering the same address again replaces the kubeconfig.
 Then the cluster is tested, as by "keysteward clouds clusters check". Problems are printed,
@@ -288,6 +289,9 @@ func (f *registerFlags) applyAccount(
 	}
 	f.note(cmd, "service account "+account.Namespace+"/"+kubeaccount.Name+
 		" applied, with its Secret, ClusterRole and ClusterRoleBinding")
+	if account.Unchecked != nil {
+		kit.Warn(cmd, "cannot check whether Kubernetes accepts the account's token: "+account.Unchecked.Error())
+	}
 	if account.Former != "" {
 		kit.Warn(cmd, fmt.Sprintf("the account in namespace %s has lost its permissions: "+
 			"update other registrations of this cluster, and run "+
