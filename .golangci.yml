@@ -30,7 +30,8 @@ linters:
       rules:
         cluster:
           list-mode: lax
-          files: [$all, "!${config-path}/*.go", "!${config-path}/cluster/**.go", "!${config-path}/scripts/**.go"]
+          files: [$all, "!${config-path}/*.go", "!${config-path}/cluster/**.go", "!${config-path}/scripts/**.go",
+            "!${config-path}/client/cli/internal/mistakes/*_test.go"]
           deny: [{pkg: github.com/keysteward/keysteward/cluster, desc: "only main imports cluster"}]
         api:
           list-mode: lax
@@ -61,6 +62,7 @@ linters:
             - "${config-path}/client/**.go"
             - "!${config-path}/client/clienttest/*.go"
             - "!${config-path}/client/signerproxy/sim*_test.go" # runs the proxy against the leader's real code
+            - "!${config-path}/client/cli/internal/mistakes/*_test.go" # runs commands against real servers
             - "!${config-path}/client/cli/poolfields_test.go" # continues the server's round trip of a pool
             - "${config-path}/api/{attention,wire}/*.go"
             - "${config-path}/node/{atomicfile,format,logqueue,outside,redial,reload,shell,sleep,textfile}/**.go"
