@@ -27,8 +27,8 @@ groups:
           severity: critical
       - alert: KeystewardToleratesNoFailure
         annotations:
-          description: Validators would then miss every duty. The leader cannot reach some
-            members. See `keysteward cluster status`.
+          description: Validators would then miss every duty. Members are unreachable or
+            sealed, or cannot reach each other. See `keysteward cluster status`.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-node-is-down
           summary: The loss of one more node stops Keysteward
         expr: (keysteward_failure_tolerance{job!=""} == 0) and on (job, instance) (keysteward_leader{job!=""}

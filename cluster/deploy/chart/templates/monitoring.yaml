@@ -118,7 +118,7 @@ with "namespace", or with "namespace, pod".
     labels: {severity: warning}
     annotations:
       summary: The loss of one more node stops Keysteward
-      description: Validators would then miss every duty. The leader cannot reach some members. See `keysteward cluster status`.
+      description: Validators would then miss every duty. Members are unreachable or sealed, or cannot reach each other. See `keysteward cluster status`.
   - alert: KeystewardSealed
     runbook: nodes-are-sealed
     expr: keysteward_sealed{ {{- $own -}} } == 1 or keysteward_key_encryption_keys_failing{ {{- $own -}} } > 0
