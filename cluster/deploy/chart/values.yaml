@@ -216,14 +216,13 @@ initJob:
   # 10m.
   lifetime: 8760h
   adminLifetime: 2160h
-  # Time after which the finished Job is deleted. 0: it stays. Default: it stays until the next
-  # upgrade, but gets 600 from `helm template`. Set 0 under Argo CD, which would create it again and
-  # again. Another value must be longer than Helm's --timeout, because Helm 4 fails if the Job
-  # vanishes while it waits.
-  # ttlSecondsAfterFinished: 0
+  # Seconds after which the finished Job is deleted. 0: it stays. auto: it stays, but gets 600 from
+  # `helm template`. Set 0 under Argo CD, which would create it again and again. Another number must
+  # exceed Helm's --timeout, because Helm 4 fails if the Job vanishes while it waits.
+  ttlSecondsAfterFinished: auto
   annotations: {}
   # For the pods of this Job and of `renewal`. They are added to podLabels and podAnnotations, and
-  # override those. null removes a key.
+  # override those. Turn off one that is meant only for the members with a value such as "false".
   podLabels: {}
   podAnnotations: {}
   # Resources of those pods. Default: 50m of CPU and 64Mi to 256Mi of memory. If `resources` has
@@ -270,7 +269,7 @@ resources:
 # The API's certificate gets them all. After an upgrade, the next run of `renewal` adds new ones to
 # the certificate of initJob.
 publicNames: []
-# HTTPRoute of the Gateway API (1.4 or later): see "Gateway" in docs/start/kubernetes.md.
+# HTTPRoute of the Gateway API: see "Gateway" in docs/start/kubernetes.md, also for its versions.
 httpRoute:
   enabled: false
   # Gateways with an HTTPS listener that admits routes of this namespace: [{name: public, namespace:
@@ -303,7 +302,7 @@ ingress:
   tlsSecret: ""
   # Make Traefik (3.4 or later) use HTTPS with the members, with a ServersTransport. auto: if Helm
   # sees that kind, className contains "traefik", and service.annotations set no scheme or
-  # transport.
+  # transport. Traefik's safeNaming needs true and an annotation: see "Ingress and proxies".
   traefik: auto
   # They are added to the chart's annotations for ingress-nginx, and override those.
   annotations: {}

@@ -31,6 +31,13 @@ true
 {{- end -}}
 {{- end -}}
 
+{{- /* The CA that this ConfigMap has now. */ -}}
+{{- define "keysteward.copiedCa" -}}
+{{- with include "keysteward.caCopy" . -}}
+{{- lookup "v1" "ConfigMap" $.Release.Namespace . | dig "data" "ca.crt" "" -}}
+{{- end -}}
+{{- end -}}
+
 {{- /* The rules that let a Job make that copy. */ -}}
 {{- define "keysteward.caCopyRules" -}}
 - {apiGroups: [""], resources: [secrets], resourceNames: [{{ include "keysteward.secret.apiTls" . | quote }}], verbs: [get]}

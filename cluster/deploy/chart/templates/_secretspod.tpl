@@ -1,6 +1,6 @@
 {{- /*
 The template of the pod that creates the Secrets, or renews their certificates. It also copies the API's CA for a Gateway, and
-does only that unless `secrets` is set.
+does only that unless `secrets` is set. With `job`, it has the labels with which Kubernetes names a pod's Job.
 */ -}}
 {{- define "keysteward.secretsPod" -}}
 {{- with .root -}}
@@ -10,6 +10,10 @@ does only that unless `secrets` is set.
 metadata:
   labels: {{- include "keysteward.selector" . | nindent 4 }}
     app.kubernetes.io/component: {{ $.component }}
+    {{- with $.job }}
+    batch.kubernetes.io/job-name: {{ . }}
+    job-name: {{ . }}
+    {{- end }}
     {{- with $labels }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
@@ -67,10 +71,14 @@ spec:
 - --raft-tls={{ include "keysteward.secret.raftTls" . }}
 - --hosts={{ include "keysteward.podHosts" . | trim | splitList "\n" | join "," }}
 - --api-names={{ include "keysteward.apiNames" . | trim | splitList "\n" | join "," }},127.0.0.1{{ with include "keysteward.publicHostList" . }},{{ . }}{{ end }}
-- --lifetime={{ .Values.initJob.lifetime }}
+{{- with .Values.initJob.lifetime }}
+- --lifetime={{ . }}
+{{- end }}
 {{- with include "keysteward.jobAdmin" . }}
 - --admin={{ . }}
-- --admin-lifetime={{ $.Values.initJob.adminLifetime }}
+{{- with $.Values.initJob.adminLifetime }}
+- --admin-lifetime={{ . }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- end -}}

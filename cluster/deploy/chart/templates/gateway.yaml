@@ -51,7 +51,7 @@ metadata:
   name: {{ . }}
   namespace: {{ $.Release.Namespace }}
   labels: {{- include "keysteward.labels" $ | nindent 4 }}
-{{- with lookup "v1" "ConfigMap" $.Release.Namespace . | dig "data" "ca.crt" "" }}
+{{- with include "keysteward.copiedCa" $ }}
 data:
   ca.crt: {{ toJson . }}
 {{- end }}

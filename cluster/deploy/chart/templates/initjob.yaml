@@ -37,20 +37,8 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
 subjects:
   - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace }}}
 ---
-{{- $pod := include "keysteward.secretsPod" (dict "root" . "component" "init" "command" "init-secrets" "restart" "OnFailure" "secrets" $creates) }}
-{{- $job := printf "%s-%s" $name ($pod | sha256sum | trunc 8) }}
-{{- /* Each upgrade has a new Job: the former one may have failed or be about to vanish, and --force-replace cannot replace it. */}}
-{{- if .Release.IsUpgrade }}
-{{- $job = printf "%s-%s" $name (print $pod .Release.Revision | sha256sum | trunc 8) }}
-{{- end }}
-{{- /*
-Helm 4 fails if the Job vanishes while it waits. But the output of `helm template` can get another image under the same name, so
-there the Job must go. Only there does lookup return no list. Helm keeps its releases in Secrets, so it may list those.
-*/}}
-{{- $ttl := .Values.initJob.ttlSecondsAfterFinished }}
-{{- if and (kindIs "invalid" $ttl) (eq .Release.Revision 1) (not (lookup "v1" "Secret" .Release.Namespace "")) }}
-{{- $ttl = 600 }}
-{{- end }}
+{{- $pod := dict "root" . "component" "init" "command" "init-secrets" "restart" "OnFailure" "secrets" $creates }}
+{{- $job := include "keysteward.initJobName" $pod }}
 # Jobs are immutable, so a changed one needs another name.
 apiVersion: batch/v1
 kind: Job
@@ -64,11 +52,70 @@ metadata:
   {{- end }}
 spec:
   backoffLimit: 20
-  {{- with $ttl }}
-  ttlSecondsAfterFinished: {{ int . }}
+  {{- with include "keysteward.initJobTtl" . | int }}
+  ttlSecondsAfterFinished: {{ . }}
   {{- end }}
-  template: {{- $pod | nindent 4 }}
+  # With a selector that Kubernetes generates, the Job could not be replaced by itself (--force-replace).
+  manualSelector: true
+  selector:
+    matchLabels: {batch.kubernetes.io/job-name: {{ $job }}}
+  template: {{- include "keysteward.secretsPod" (set $pod "job" $job) | nindent 4 }}
 {{- end }}
+
+{{- /*
+The Job runs again when its name changes, and an unchanged release must keep the name. It takes the arguments of
+keysteward.secretsPod. The name depends on:
+- the pod, which is immutable;
+- the CA in the manifest, so that a rollback to another one is followed by a new copy;
+- with a time to live in the values, all values and the chart's version, so that an upgrade that changes anything gets the whole time.
+Of three such names, the one whose Job exists and has not failed is used, or else the first free one. So an upgrade replaces a
+failed Job, and Helm needs no permission to list Jobs.
+*/ -}}
+{{- define "keysteward.initJobName" -}}
+{{- $root := .root -}}
+{{- $inputs := list (include "keysteward.secretsPod" .) (include "keysteward.copiedCa" $root) -}}
+{{- if int $root.Values.initJob.ttlSecondsAfterFinished -}}
+{{- $inputs = concat $inputs (list $root.Values $root.Chart.Version) -}}
+{{- end -}}
+{{- $first := printf "%s-init-%s" (include "keysteward.fullname" $root) (toJson $inputs | sha256sum | trunc 8) -}}
+{{- $working := list -}}
+{{- $free := list -}}
+{{- range $name := list $first (print $first "-2") (print $first "-3") -}}
+{{- $job := lookup "batch/v1" "Job" $root.Release.Namespace $name -}}
+{{- if not $job -}}
+{{- $free = append $free $name -}}
+{{- else if not (include "keysteward.jobFailed" $job) -}}
+{{- $working = append $working $name -}}
+{{- end -}}
+{{- end -}}
+{{- concat $working $free | first | default $first -}}
+{{- end -}}
+
+{{- /* Not empty if this Job has failed, or only waits for its pods to end before it does. */ -}}
+{{- define "keysteward.jobFailed" -}}
+{{- range dig "status" "conditions" list . -}}
+{{- if and (has .type (list "Failed" "FailureTarget")) (eq .status "True") -}}
+true
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- /*
+The Job's time to live in seconds, or 0. With auto, it has none in a release of Helm, because Helm 4 fails if the Job vanishes
+while it waits. But the output of `helm template` can get another image under the same name, so there the Job must go. Only there
+does lookup return no list; Helm keeps its releases in Secrets, so it may list those. `helm template --is-upgrade` is compared
+with a release, as by helm diff, and must equal it.
+*/ -}}
+{{- define "keysteward.initJobTtl" -}}
+{{- $ttl := .Values.initJob.ttlSecondsAfterFinished -}}
+{{- if ne (toString $ttl) "auto" -}}
+{{- int $ttl -}}
+{{- else if and .Release.IsInstall (not (lookup "v1" "Secret" .Release.Namespace "")) -}}
+600
+{{- else -}}
+0
+{{- end -}}
+{{- end -}}
 
 {{- define "keysteward.initSecrets" -}}
 {{- $name := include "keysteward.fullname" . -}}

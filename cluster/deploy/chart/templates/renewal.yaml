@@ -47,9 +47,12 @@ subjects:
   - {kind: ServiceAccount, name: {{ $prefix }}-init, namespace: {{ .Release.Namespace }}}
   - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace }}}
 ---
-{{- $shortest := minf (include "keysteward.seconds" .Values.initJob.lifetime) (include "keysteward.seconds" .Values.initJob.adminLifetime) }}
+{{- $short := false }}
+{{- range compact (list .Values.initJob.lifetime .Values.initJob.adminLifetime) }}
+{{- $short = or $short (lt (include "keysteward.seconds" . | float64) 86400.0) }}
+{{- end }}
 {{- $schedule := "17 * * * *" }}
-{{- if and $renews (lt $shortest 86400.0) }}
+{{- if and $renews $short }}
 {{- $schedule = "* * * * *" }}
 {{- else if and (include "keysteward.caCopy" .) (or .Values.secrets.apiTls (not $renews)) }}
 {{- /* Another party can change the CA at any time, and the Gateway refuses the members until the copy follows. */}}
