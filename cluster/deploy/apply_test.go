@@ -132,6 +132,14 @@ func TestManifestsOnAnAPIServer(t *testing.T) {
 		t.Parallel()
 		a.testUpgrades(t)
 	})
+	t.Run("revisions", func(t *testing.T) {
+		t.Parallel()
+		a.testRevisions(t)
+	})
+	t.Run("released charts", func(t *testing.T) {
+		t.Parallel()
+		a.testReleasedCharts(t)
+	})
 	t.Run("public name", func(t *testing.T) {
 		t.Parallel()
 		a.testNewPublicName(t)
@@ -168,47 +176,6 @@ func (a *api) apply(t *testing.T, objects []unstructured.Unstructured, kinds ...
 		}
 	}
 	out, err := a.kubectl(t, text.String(), "apply", "--server-side", "-f", "-")
-	require.NoError(t, err, out)
-}
-
-// testUpgrades checks that each upgrade has a new init job, which stays unless values say
-// otherwise.
-func (a *api) testUpgrades(t *testing.T) {
-	t.Helper()
-	const vanishing = "--set=initJob.ttlSecondsAfterFinished=600"
-	helm := func(verb string, args ...string) []string {
-		args = append([]string{
-			verb, "upgrades", chart, "--namespace", "more", "--kubeconfig", a.cluster.AdminKubeconfig,
-		}, args...)
-		out, err := run(t, nil, programs.Path(t, "helm"), args...)
-		require.NoError(t, err, out)
-		jobs, err := a.admin.BatchV1().Jobs("more").List(t.Context(),
-			metav1.ListOptions{LabelSelector: "app.kubernetes.io/component=init,app.kubernetes.io/instance=upgrades"})
-		require.NoError(t, err)
-		var names []string
-		for _, j := range jobs.Items {
-			names = append(names, j.Name)
-			require.Equal(t, slices.Contains(args, vanishing), j.Spec.TTLSecondsAfterFinished != nil,
-				"Helm 4 fails if the Job vanishes while it waits")
-		}
-		return names
-	}
-	first := helm("install")
-	require.Len(t, first, 1)
-	a.failJob(t, "more", first[0])
-	require.NotEqual(t, first, helm("upgrade"), "a failed Job is replaced")
-	earlier := helm("upgrade", vanishing)
-	require.NotEqual(t, earlier, helm("upgrade", vanishing), "each upgrade gets the whole time to live")
-	helm("upgrade", "--reset-values")
-	helm("upgrade", "--force-replace", "--server-side=false")
-	second := helm("upgrade", "--set", "image.tag=v2")
-	require.Len(t, second, 1)
-	require.NotEqual(t, first, second)
-	set, err := a.admin.AppsV1().StatefulSets("more").Get(t.Context(), "upgrades-keysteward", metav1.GetOptions{})
-	require.NoError(t, err)
-	require.Equal(t, "keysteward:v2", set.Spec.Template.Spec.Containers[0].Image)
-	out, err := run(t, nil, programs.Path(t, "helm"),
-		"uninstall", "upgrades", "--namespace", "more", "--kubeconfig", a.cluster.AdminKubeconfig)
 	require.NoError(t, err, out)
 }
 

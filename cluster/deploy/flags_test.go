@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
-var flag = regexp.MustCompile(`(?m)^\s+(?:-\w, )?--([a-z0-9-]+)`)
+var flagInHelp = regexp.MustCompile(`(?m)^\s+(?:-\w, )?--([a-z0-9-]+)`)
 
 // flags returns the flags in the help of a command.
 func flags(t *testing.T, command ...string) map[string]bool {
@@ -22,7 +22,7 @@ func flags(t *testing.T, command ...string) map[string]bool {
 	out, err := run(t, nil, programs.Path(t, "keysteward"), append(command, "--help")...)
 	require.NoError(t, err, out)
 	known := map[string]bool{}
-	for _, match := range flag.FindAllStringSubmatch(out, -1) {
+	for _, match := range flagInHelp.FindAllStringSubmatch(out, -1) {
 		known[match[1]] = true
 	}
 	require.NotEmpty(t, known)

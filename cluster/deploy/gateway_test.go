@@ -84,6 +84,15 @@ func TestTraefikIsConfiguredOnlyWhereItServesTheIngress(t *testing.T) {
 	require.Regexp(t, `serverName: "keysteward.keysteward.svc"\s+rootCAs:\s+- secret: "keysteward-api-tls"`, text)
 }
 
+func TestManualNamesTheTransportForSafeNaming(t *testing.T) {
+	t.Parallel()
+	values := writeValues(t, valuesInManual(t, "start/kubernetes.md", `service: \{annotations: \{traefik`))
+	objects, text := rendered(t, "-f", companyValues, "-f", traefikValues, "-f", values)
+	require.True(t, hasKind(objects, "ServersTransport"))
+	require.Contains(t, text, traefikSettings+"serversscheme: https")
+	require.Contains(t, text, traefikSettings+"serverstransport: keysteward_keysteward@kubernetescrd")
+}
+
 // testCACopy runs the Job and the CronJob with their permissions, for each source of the
 // certificate.
 func (a *api) testCACopy(t *testing.T) {
@@ -143,6 +152,17 @@ func (a *api) followCA(t *testing.T, in, values string) {
 	requireCopy()
 	helm("--force-replace", "--server-side=false")
 	requireCopy()
+
+	// Revision 2 has only the first CA, and revision 1 has none.
+	installed := release{api: a, namespace: in}
+	for _, revision := range []string{"2", "1"} {
+		finished := installed.job(t)
+		installed.helm(t, "rollback", revision, "--server-side=false")
+		again := installed.job(t)
+		require.NotEqual(t, finished.UID, again.UID, "a new Job must copy the current CA")
+		a.runPod(t, in, again.Spec.Template.Spec)
+		requireCopy()
+	}
 }
 
 func newCA(t *testing.T) []byte {

@@ -84,6 +84,28 @@ func TestNullKeepsALabelOrAnnotationFromTheJobs(t *testing.T) {
 	}
 }
 
+// Helm drops a null from a parent chart's values, so the manual's advice must work there.
+func TestManualKeepsAnAnnotationFromTheJobsOfADependency(t *testing.T) {
+	t.Parallel()
+	const inject = "vault.hashicorp.com/agent-inject"
+	values := adviceForJobs(t)
+	values["podAnnotations"] = map[string]any{inject: "true"}
+	parent := newParent(t, chart, map[string]any{"keysteward": values})
+	pods := templates(t, parse(t, helmTemplate(t, parent)))
+	require.Len(t, pods, 3)
+	for name, pod := range pods {
+		require.Equal(t, name == "StatefulSet/keysteward", pod.Annotations[inject] == "true", name)
+	}
+}
+
+func TestJobStaysWithoutATimeToLive(t *testing.T) {
+	t.Parallel()
+	for _, none := range []string{"0", "null"} {
+		objects, _ := rendered(t, "--set", "initJob.ttlSecondsAfterFinished="+none)
+		require.Nil(t, only[batchv1.Job](t, objects, "Job").Spec.TTLSecondsAfterFinished, none)
+	}
+}
+
 func TestRenderedJobVanishesAndIsRenamedWithItsPod(t *testing.T) {
 	t.Parallel()
 	names := map[string]bool{}
@@ -130,18 +152,4 @@ func TestCertManagerKeepsTheKeysOfCAs(t *testing.T) {
 		}
 	}
 	require.Equal(t, 2, authorities)
-}
-
-// failJob reports what the controller of Jobs would.
-func (a *api) failJob(t *testing.T, in, name string) {
-	t.Helper()
-	job, err := a.admin.BatchV1().Jobs(in).Get(t.Context(), name, metav1.GetOptions{})
-	require.NoError(t, err)
-	job.Status.StartTime = new(metav1.Now())
-	job.Status.Conditions = []batchv1.JobCondition{
-		{Type: batchv1.JobFailureTarget, Status: corev1.ConditionTrue},
-		{Type: batchv1.JobFailed, Status: corev1.ConditionTrue},
-	}
-	_, err = a.admin.BatchV1().Jobs(in).UpdateStatus(t.Context(), job, metav1.UpdateOptions{})
-	require.NoError(t, err)
 }
