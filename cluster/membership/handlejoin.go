@@ -26,11 +26,13 @@ func (p *peerProtocol) handleJoin(ctx context.Context, q joinRequest) joinAnswer
 	}
 	// Replacing a member takes two rounds: the first removes its old ID, and the second adds the
 	// new one.
-	for range 2 {
+	for round := range 2 {
 		c, err := p.currentView(ctx)
 		if err != nil {
 			return joinAnswer{Verdict: verdictWait, Detail: err.Error()}
 		}
+		// The old ID has shown that the node may join, even if --peers does not have it.
+		c.invited = round > 0
 		a, action := c.decideJoin(q)
 		if action == (joinAction{}) {
 			return a
