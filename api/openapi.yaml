@@ -2003,10 +2003,10 @@ paths:
       tags: [cluster]
       summary: Remove a member
       description: |
-        Rejected, even with `force`, if the remaining reachable voters would be no majority
-        (409 `quorum-at-risk`). Needs `force` if the cluster would tolerate fewer failures
-        than now (409 `less-tolerant`). A leader transfers the leadership first. The node
-        keeps its data, and cannot join again with it. Roles: admin.
+        Rejected, even with `force`, if the remaining reachable voters would be no majority,
+        or none of them could lead (409 `quorum-at-risk`). Needs `force` if `failureTolerance`
+        would be lower than now (409 `less-tolerant`). A leader transfers the leadership first.
+        The node keeps its data, and cannot join again with it. Roles: admin.
       parameters:
         - name: force
           in: query
@@ -5627,8 +5627,14 @@ components:
         failureTolerance:
           type: integer
           description: |
-            Number of voters that can fail before the cluster stops. The leader does not
-            count voters that are unreachable; a follower assumes that all are reachable.
+            Number of voters that can fail, whichever they are, while an unsealed voter still
+            reaches a majority. Only the leader knows which voters are unreachable or sealed.
+        brokenLinks:
+          type: array
+          description: Running voters that cannot reach each other. Members before 0.11.0 report none.
+          items: {$ref: "#/components/schemas/BrokenLink"}
+        removed: {type: boolean, description: "The answering node was removed from the cluster, so its answer is outdated."}
+        statefulSet: {type: boolean, description: "The answering node runs with `--statefulset`."}
         featureLevel:
           type: integer
           description: |
@@ -5639,6 +5645,13 @@ components:
         nodes:
           type: array
           items: {$ref: "#/components/schemas/Node"}
+    BrokenLink:
+      type: object
+      additionalProperties: false
+      required: [from, to]
+      properties:
+        from: {type: string, description: Node ID of the voter that gets no answers.}
+        to: {type: string, description: Node ID of the voter that it asks.}
     Node:
       type: object
       additionalProperties: false
@@ -6725,7 +6738,8 @@ components:
       properties:
         leader: {type: string, description: "Node ID; empty without a leader."}
         term: {type: integer, format: int64}
-        failureTolerance: {type: integer, description: "Voters that can fail; unreachable ones are not counted."}
+        failureTolerance: {type: integer, description: "Voters that can fail while an unsealed voter still reaches a majority."}
+        removed: {type: boolean, description: "The answering node was removed from the cluster, so its figures are outdated."}
         heldFeatureLevel: {type: integer, description: "The feature level, if the leader's --max-feature-level keeps it from being raised."}
         members: {type: array, items: {$ref: "#/components/schemas/MemberFigures"}}
         leaders: {type: array, items: {$ref: "#/components/schemas/Leadership"}, description: "The last 10 in the audit records, newest first."}

@@ -31,11 +31,11 @@ func (c *Client) Cluster(ctx context.Context) (wire.Cluster, error) {
 
 // ClusterOfLeader returns the members as the leader sees them, because only the leader knows how
 // far each member lags. If the leader is not available, it returns another node's answer. A node
-// that belongs to no cluster may have lost its disk, so its answer is used only if no other server
-// reports a cluster.
+// that belongs to no cluster may have lost its disk or been removed, so its answer is used only if
+// no other server reports a cluster.
 func (c *Client) ClusterOfLeader(ctx context.Context) (wire.Cluster, error) {
 	cluster, from, err := c.clusterAndServer(ctx, call{})
-	if err == nil && cluster.ClusterID == "" {
+	if err == nil && !isFromMember(cluster) {
 		cluster, from = c.clusterFromOtherServers(ctx, cluster, from)
 	}
 	if err != nil || !slices.ContainsFunc(cluster.Nodes, func(n wire.Node) bool { return n.Lag < 0 }) {
@@ -59,6 +59,8 @@ func (c *Client) ClusterOfLeader(ctx context.Context) (wire.Cluster, error) {
 	return leadersView, nil
 }
 
+func isFromMember(cluster wire.Cluster) bool { return cluster.ClusterID != "" && !cluster.Removed }
+
 // clusterFromOtherServers asks the other configured servers in turn, and returns the first answer
 // from a node that belongs to a cluster.
 func (c *Client) clusterFromOtherServers(
@@ -75,7 +77,7 @@ func (c *Client) clusterFromOtherServers(
 		if err != nil || r.status != http.StatusOK {
 			continue
 		}
-		if cluster, err := decode[wire.Cluster](r); err == nil && cluster.ClusterID != "" {
+		if cluster, err := decode[wire.Cluster](r); err == nil && isFromMember(cluster) {
 			c.setMembers(cluster)
 			return cluster, server
 		}
@@ -249,7 +251,8 @@ func (c *Client) askMember(ctx context.Context, node wire.Node, path string) (_ 
 }
 
 // Overview returns the cluster's statistics and the items that need attention. A node that knows no
-// leader may be disconnected, so its answer is used only if no other server knows a leader.
+// leader may be disconnected, so its answer is used only if no other server knows a leader. The
+// answer of a removed node is used only if no other configured server is a member.
 func (c *Client) Overview(ctx context.Context) (wire.Overview, error) {
 	q := call{method: http.MethodGet, path: "/v1/overview"}
 	overview, err := doAs[wire.Overview](ctx, c, q)
@@ -259,14 +262,23 @@ func (c *Client) Overview(ctx context.Context) (wire.Overview, error) {
 	if overview.Cluster.Leader != "" {
 		return overview, nil
 	}
-	for _, server := range c.candidates() {
+	servers := c.candidates()
+	if overview.Cluster.Removed {
+		servers = c.servers
+	}
+	for _, server := range servers {
 		r, ok := c.askMember(ctx, wire.Node{API: server.String()}, q.path)
 		if !ok || r.status != http.StatusOK {
 			continue
 		}
-		if other, err := decode[wire.Overview](r); err == nil && other.Cluster.Leader != "" {
+		other, err := decode[wire.Overview](r)
+		switch {
+		case err != nil, other.Cluster.Removed:
+		case other.Cluster.Leader != "":
 			c.setLeader(server)
 			return other, nil
+		case overview.Cluster.Removed:
+			overview = other
 		}
 	}
 	return overview, nil

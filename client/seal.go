@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -86,6 +87,22 @@ func (c *Client) Seal(ctx context.Context) ([]NodeSeal, error) {
 		result.Seal, err = askMember[wire.Seal](ctx, c, member, call{method: http.MethodGet, path: pathSeal})
 		return err
 	})
+}
+
+// SealKeys returns the key-encryption keys, as known to the first server that answers. It asks each
+// server once, and waits at most two seconds for it.
+func (c *Client) SealKeys(ctx context.Context) ([]wire.SealKey, error) {
+	var failure error
+	for _, server := range c.candidates() {
+		limited, cancel := context.WithTimeout(ctx, optionalTimeout)
+		status, err := askMember[wire.Seal](limited, c, server, call{method: http.MethodGet, path: pathSeal})
+		cancel()
+		if err == nil {
+			return status.Keys, nil
+		}
+		failure = cmp.Or(failure, err)
+	}
+	return nil, fmt.Errorf("read the key-encryption keys: %w", failure)
 }
 
 // VerifySeal makes every member test its key-encryption keys in the way that it would use them

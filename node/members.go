@@ -204,10 +204,6 @@ type Requester struct {
 	RequestID string
 }
 
-// Tolerance returns how many more voters can fail before the quorum is lost. voters is the total
-// number of voters, and silent is the number that have already failed.
-func Tolerance(voters, silent int) int { return max(0, voters-silent-(voters/2+1)) }
-
 // UseAddress makes this node reach a member at another address, until that member's address in the
 // configuration changes or the process ends. The caller must have verified that the member answers
 // at the address.

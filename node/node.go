@@ -46,6 +46,9 @@ type Node struct {
 	// work as the leader.
 	reports     sync.Map
 	leaderships atomic.Uint64
+	brokenLinks atomic.Pointer[observedLinks]
+	// toldRemovedAt is when a leader last answered that this node is no longer a member.
+	toldRemovedAt atomic.Pointer[time.Time]
 
 	controllers []Controller
 	// controllerDone maps the name of each running controller to a channel that is closed when it

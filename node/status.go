@@ -39,6 +39,10 @@ type Status struct {
 	Unfit bool
 	// Peers are the servers of the Raft configuration, this node included.
 	Peers []Peer
+	// BrokenLinks lists the links between running voters that have been broken for [LinkGrace].
+	BrokenLinks []BrokenLink
+	// Removed is true if this node is no longer a member; see [Node.Removed].
+	Removed bool
 }
 
 // Peer is one server of the Raft configuration.
@@ -75,29 +79,6 @@ type Peer struct {
 	Mark *fsmpb.Mark
 }
 
-// FailureTolerance returns how many more voters can fail before the cluster stops. At least one
-// unsealed voter must remain, because a sealed node cannot lead. Only the leader knows which
-// members are unreachable, sealed or without a working disk. On other nodes, all members count as
-// healthy.
-func (s Status) FailureTolerance() int {
-	voters := 0
-	failed := 0
-	unsealed := 0
-	for _, p := range s.Peers {
-		if !p.Voter {
-			continue
-		}
-		voters++
-		switch {
-		case p.Silent, p.DiskHangs:
-			failed++
-		case !p.Sealed:
-			unsealed++
-		}
-	}
-	return max(0, min(Tolerance(voters, failed), unsealed-1))
-}
-
 // MaxPromotionLag is how many log entries a member may be behind the leader and still be promoted
 // to voter.
 const MaxPromotionLag = 64
@@ -131,7 +112,7 @@ func (n *Node) Status() Status {
 	s := Status{
 		NodeID: n.ID(), IsLeader: n.Leads(), Term: n.raft.CurrentTerm(),
 		AppliedIndex: n.appliedIndex(), CommitIndex: n.raft.CommitIndex(),
-		LastContact: n.LastContact(),
+		LastContact: n.LastContact(), BrokenLinks: n.linksBrokenFor(LinkGrace), Removed: n.Removed(),
 	}
 	_, usable := n.cfg.Sealer.Usable(view)
 	s.Sealed = !usable
@@ -236,6 +217,9 @@ type MemberReport struct {
 	// Mark is the log index and the state machine's running hash at the member's last checkpoint.
 	// Comparing marks shows whether members have diverged. It may be nil.
 	Mark *fsmpb.Mark
+	// Reaches has the member's own ID and the IDs of those that answered its last poll, separated
+	// by commas. It is empty for versions before 0.11.0.
+	Reaches string
 }
 
 // lastReport is the latest status that a member has reported. silent is true if a later request to

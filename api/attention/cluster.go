@@ -7,7 +7,8 @@ var (
 	NoLeader = declare(Kind{
 		code: "no-leader", severity: critical, area: wire.AreaCluster,
 		alert: "KeystewardNoLeader", runbook: "no-leader",
-		when: "the node has had no leader for 5 seconds, or since its start",
+		when:  "the node has had no leader for 5 seconds, or since its start",
+		notes: []string{"A removed node that still runs has this item at once, and says that it was removed."},
 	})
 	WritesStalled = declare(Kind{
 		code: "writes-stalled", severity: critical, area: wire.AreaCluster,
@@ -64,7 +65,8 @@ var (
 	MemberUndialable = declare(Kind{
 		code: "member-undialable", severity: warning, area: wire.AreaCluster,
 		alert: "KeystewardMemberUndialable", runbook: "a-member-cannot-be-dialed",
-		when: "a member reaches another one, which cannot connect to it",
+		when: "a member reaches another one, which cannot connect to it, " +
+			"or two running voters have not reached each other for 30 seconds",
 	})
 	MemberSlowDisk = declare(Kind{
 		code: "member-slow-disk", severity: warning, area: wire.AreaCluster,
@@ -103,6 +105,11 @@ var (
 		alert: "KeystewardDiskTooLow", runbook: "a-disk-is-full",
 		when:  "a member has less than `--min-free-disk`, lost its data folder, or has a disk that hangs",
 		notes: []string{"A [disk that hangs](../runbook.md#a-disk-hangs) fires `KeystewardDiskHangs` instead."},
+	})
+	MemberPeers = declare(Kind{
+		code: "member-peers", severity: warning, area: wire.AreaCluster,
+		alert: generalAlert, runbook: remedyTable,
+		when: "in a cluster of several, neither a member's `--peers` nor their series has another member",
 	})
 	MemberCheck = declare(Kind{
 		code: "member-check", severity: warning, area: wire.AreaCluster,

@@ -20,6 +20,7 @@ func (s *Service) getCluster(c *httpserver.Call) (httpserver.Answer, error) {
 		FailureTolerance: status.FailureTolerance(),
 		FeatureLevel:     int(c.View.Meta().GetFeatureLevel()),
 		Nodes:            make([]wire.Node, 0, len(status.Peers)),
+		Removed:          status.Removed,
 	}
 	if c.Caller.Role == access.RoleUser && c.Caller.Person != nil {
 		// Everyone in a company may have this role. These people need the cluster's ID, but not the
@@ -27,6 +28,10 @@ func (s *Service) getCluster(c *httpserver.Call) (httpserver.Answer, error) {
 		return httpserver.OK(w), nil
 	}
 	w.Network = networkOf(c.View)
+	w.StatefulSet = s.cfg.StatefulSet
+	for _, link := range status.BrokenLinks {
+		w.BrokenLinks = append(w.BrokenLinks, wire.BrokenLink{From: link.From, To: link.To})
+	}
 	if view := c.View; view.RestoreOpen() {
 		w.Restore = s.restoreOf(view)
 	}

@@ -18,7 +18,7 @@ var (
 	descLeader    = gauge.Desc("leader", "1 while this node is the leader.")
 	descApplied   = gauge.Desc("applied_index", "Raft index of the state on this node.")
 	descTolerance = gauge.Desc("failure_tolerance",
-		"Voters that can fail before the cluster stops; the leader does not count unreachable ones.")
+		"Voters that can fail before the cluster stops; only the leader knows of unreachable and sealed ones.")
 	descAudit     = gauge.Desc("audit_last_seq", "Sequence number of the newest audit record.")
 	descAuditKept = gauge.Desc("audit_records", "Audit records kept in the state.")
 	descTokens    = gauge.Desc("tokens", "Access tokens in the cluster state.")

@@ -25,6 +25,8 @@ type Config struct {
 	Seal Seal
 	// Members changes the membership. If it is nil, such changes are rejected.
 	Members Members
+	// StatefulSet is true if the members are the pods of a StatefulSet.
+	StatefulSet bool
 	// DepositEvents reports the progress of this node's deposit index; it can be nil.
 	DepositEvents func() wire.DepositEvents
 	// Restorer restores backups. If it is nil, restores are rejected.

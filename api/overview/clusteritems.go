@@ -26,6 +26,9 @@ const (
 const clusterStatusCommand = "keysteward cluster status"
 
 func (ov *fullOverview) leaderItems(status node.Status, checks func() []node.Check) []item {
+	if status.Removed {
+		return []item{removedItem()}
+	}
 	if status.LeaderID != "" {
 		return nil
 	}
@@ -65,10 +68,21 @@ func (ov *fullOverview) leaderItems(status node.Status, checks func() []node.Che
 	return []item{it}
 }
 
-func (ov *fullOverview) memberItems() (items []item) {
+// removedItem has the kind of a missing leader. The alerts ignore the other items of a node with
+// that kind, and report a missing leader only if all nodes have it.
+func removedItem() item {
+	return item{
+		kind: attention.NoLeader, title: "This node was removed", visibleToLimited: allCallers,
+		text: "It is no longer a member of its cluster. It signs nothing, and its figures are outdated.",
+		action: "Stop it, and use the remaining members in --server and in the proxies' --signer. " +
+			"To add it again, start it with an empty data folder.",
+	}
+}
+
+func (ov *fullOverview) memberItems(status node.Status) (items []item) {
 	for _, m := range ov.cluster.Members {
 		unreachable := m.State == wire.MemberStateUnreachable
-		if by := ov.cannotDial(m.ID); len(by) > 0 {
+		if by := ov.cannotDial(m.ID, status.BrokenLinks); len(by) > 0 {
 			items = append(items, undialableItem(m, by))
 		} else if unreachable {
 			items = append(items, ov.unreachableItem(m))
@@ -203,6 +217,12 @@ func checkItem(m wire.MemberFigures, name, detail string) item {
 			kind: attention.MemberSlowDisk, object: m.ID, title: m.Name + " has a slow disk", grace: memberGrace,
 			text:   withReason("Signatures and elections that need it are late", detail),
 			action: "Give it a faster volume, or move other work off its disk.",
+		}
+	case peersCheck:
+		return item{
+			kind: attention.MemberPeers, object: m.ID, title: m.Name + " has an outdated --peers", grace: electionGrace,
+			text:   withReason("It could not find the cluster after the loss of its disk", detail),
+			action: "Restart one member at a time, and only while the others are healthy.",
 		}
 	case diskCheck:
 		return item{

@@ -35,7 +35,7 @@ func (ov *fullOverview) commitStallReason(status node.Status) (detail string) {
 // has no grace period, because the readiness check that it relies on fails only after a delay.
 // There are no items without an elected leader, because the item "No leader" covers that case.
 func (ov *fullOverview) commitItems(status node.Status) (items []item) {
-	if status.ElectedID == "" {
+	if status.ElectedID == "" || status.Removed {
 		return nil
 	}
 	if detail := ov.commitStallReason(status); detail != "" {

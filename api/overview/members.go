@@ -23,6 +23,7 @@ const (
 	podsCheck      = "pods"
 	keysCheck      = "key-encryption-keys"
 	processorCheck = "processor"
+	peersCheck     = "peers"
 )
 
 func memberName(view *fsm.View, id string) string { return cmp.Or(view.Member(id).GetName(), id) }
@@ -31,8 +32,14 @@ func clusterFigures(view *fsm.View, status node.Status, reports map[string]recei
 	f := wire.ClusterFigures{
 		Leader:  status.LeaderID,
 		Term:    httpserver.Int(status.Term),
+		Removed: status.Removed,
 		Members: []wire.MemberFigures{},
 		Backups: reports[status.LeaderID].Backups,
+	}
+	if status.Removed {
+		// The node has no members of its own any more, and may not even be allowed to ask them.
+		f.Leader = ""
+		return f
 	}
 	if level := view.Meta().GetFeatureLevel(); reports[status.LeaderID].HoldsLevel && level < fsm.FeatureLevel {
 		f.HeldFeatureLevel = int(level)
@@ -56,6 +63,11 @@ func clusterFigures(view *fsm.View, status node.Status, reports map[string]recei
 		state := memberState(*p, status.LeaderID)
 		if state == wire.MemberStateInSync && r.Failing[node.CommitsCheck] != "" {
 			state = wire.MemberStateLagging
+		}
+		if status.LinkIsBroken(status.NodeID, p.ID) && !status.IsLeader {
+			// The leader reaches the member, so for the tolerance only this link has failed.
+			p.Silent = false
+			p.Sealed = r.Failing[unsealedCheck] != ""
 		}
 		f.Members = append(f.Members, wire.MemberFigures{
 			ID:                 p.ID,

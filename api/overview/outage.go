@@ -17,6 +17,8 @@ func (ov *fullOverview) outageHeadline() string {
 	switch {
 	case it == nil:
 		return ""
+	case ov.cluster.Removed:
+		return it.title + " from the cluster"
 	case it.kind == attention.NoLeader && ov.lacksMajority():
 		return "No majority: " + ov.outageEffect()
 	}

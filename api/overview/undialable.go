@@ -71,11 +71,16 @@ func (l *oneWayLinks) members() (ids []string) {
 	return ids
 }
 
-// cannotDial returns the names of the members that report that they cannot dial the member id,
-// although it reaches them.
-func (ov *fullOverview) cannotDial(id string) (names []string) {
+// cannotDial returns the names of the members that cannot dial the member id, although it runs.
+// Either it reaches them, or others have reached it for longer than a restart would explain.
+func (ov *fullOverview) cannotDial(id string, broken []node.BrokenLink) (names []string) {
 	for _, m := range ov.cluster.Members {
-		if r := ov.reports[m.ID]; !r.unreachable && slices.Contains(r.CannotDial, id) {
+		r := ov.reports[m.ID]
+		isOneWay := !r.unreachable && slices.Contains(r.CannotDial, id)
+		staysBroken := slices.ContainsFunc(broken, func(l node.BrokenLink) bool {
+			return l.From == m.ID && l.To == id && ov.at.Sub(l.Since) >= memberGrace
+		})
+		if isOneWay || staysBroken {
 			names = append(names, m.Name)
 		}
 	}
@@ -88,8 +93,8 @@ func undialableItem(m wire.MemberFigures, by []string) item {
 		object:  m.ID,
 		title:   m.Name + " runs, but cannot be dialed",
 		command: clusterStatusCommand,
-		text: "Connections to it fail from " + strings.Join(by, ", ") + ", although its own " +
-			"connections arrive there. Members must dial each other to replicate and to sign.",
+		text: "Connections to it fail from " + strings.Join(by, ", ") + ", although it runs. " +
+			"Members must dial each other to elect a leader, to replicate and to sign.",
 		action: "Check the firewalls and network policies for its Raft port, " +
 			"and the address and certificate of its name.",
 	}

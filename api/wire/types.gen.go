@@ -2068,6 +2068,15 @@ type BeaconNodeView struct {
 	Target string `json:"target,omitempty,omitzero"`
 }
 
+// BrokenLink defines model for BrokenLink.
+type BrokenLink struct {
+	// From Node ID of the voter that gets no answers.
+	From string `json:"from"`
+
+	// To Node ID of the voter that it asks.
+	To string `json:"to"`
+}
+
 // Builder A builder or a relay. None of these values is kept secret.
 type Builder struct {
 	// AuthData What a proposer signs to authenticate: text, or 0x and hexadecimal digits. If absent, the URL's host name, or the short form of its IPv6 address in brackets.
@@ -2369,11 +2378,14 @@ type CloudUserStatus struct {
 
 // Cluster defines model for Cluster.
 type Cluster struct {
+	// BrokenLinks Running voters that cannot reach each other. Members before 0.11.0 report none.
+	BrokenLinks []BrokenLink `json:"brokenLinks,omitempty,omitzero"`
+
 	// ClusterID Empty before the cluster is bootstrapped.
 	ClusterID string `json:"clusterId"`
 
-	// FailureTolerance Number of voters that can fail before the cluster stops. The leader does not
-	// count voters that are unreachable; a follower assumes that all are reachable.
+	// FailureTolerance Number of voters that can fail, whichever they are, while an unsealed voter still
+	// reaches a majority. Only the leader knows which voters are unreachable or sealed.
 	FailureTolerance int `json:"failureTolerance"`
 
 	// FeatureLevel What all members support. It rises automatically after all members are
@@ -2386,8 +2398,14 @@ type Cluster struct {
 	// Network The Ethereum network to which the data belongs. What is unknown is absent.
 	Network Network `json:"network,omitempty,omitzero"`
 	Nodes   []Node  `json:"nodes"`
+
+	// Removed The answering node was removed from the cluster, so its answer is outdated.
+	Removed bool    `json:"removed,omitempty,omitzero"`
 	Restore Restore `json:"restore,omitempty,omitzero"`
-	Term    int64   `json:"term"`
+
+	// StatefulSet The answering node runs with `--statefulset`.
+	StatefulSet bool  `json:"statefulSet,omitempty,omitzero"`
+	Term        int64 `json:"term"`
 }
 
 // ClusterCheck defines model for ClusterCheck.
@@ -2423,7 +2441,7 @@ type ClusterFigures struct {
 	// Commits Minutes of the last hour that had commits, oldest first. Absent for limited callers.
 	Commits []CommitMinute `json:"commits,omitempty,omitzero"`
 
-	// FailureTolerance Voters that can fail; unreachable ones are not counted.
+	// FailureTolerance Voters that can fail while an unsealed voter still reaches a majority.
 	FailureTolerance int `json:"failureTolerance"`
 
 	// HeldFeatureLevel The feature level, if the leader's --max-feature-level keeps it from being raised.
@@ -2435,7 +2453,10 @@ type ClusterFigures struct {
 	// Leaders The last 10 in the audit records, newest first.
 	Leaders []Leadership    `json:"leaders,omitempty,omitzero"`
 	Members []MemberFigures `json:"members"`
-	Term    int64           `json:"term"`
+
+	// Removed The answering node was removed from the cluster, so its figures are outdated.
+	Removed bool  `json:"removed,omitempty,omitzero"`
+	Term    int64 `json:"term"`
 }
 
 // ClusterLabel defines model for ClusterLabel.

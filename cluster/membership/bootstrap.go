@@ -37,10 +37,12 @@ func ParsePeers(list []string) ([]Peer, error) {
 		}
 		peers = append(peers, Peer{Name: name, Raft: address})
 	}
-	slices.SortFunc(peers, func(a, b Peer) int {
-		return cmp.Or(cmp.Compare(len(a.Name), len(b.Name)), cmp.Compare(a.Name, b.Name))
-	})
+	slices.SortFunc(peers, byOrdinal)
 	return peers, nil
+}
+
+func byOrdinal(a, b Peer) int {
+	return cmp.Or(cmp.Compare(len(a.Name), len(b.Name)), cmp.Compare(a.Name, b.Name))
 }
 
 // formatPeers formats the list of initial members as text. Nodes compare these texts to verify

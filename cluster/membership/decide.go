@@ -24,10 +24,14 @@ type leaderView struct {
 	replicaCount int
 	// ordinal is [Scale.Ordinal]. It is nil if the number of replicas is not managed.
 	ordinal func(name string) (int, bool)
-	// invited is true if an operator is adding the node.
+	// invited is true if an operator is adding the node, or if its old ID has just been removed.
 	invited bool
 	// alive has the IDs of this leader and of the members that answered its last query.
 	alive map[string]bool
+	// sealed has the IDs of the sealed members, and brokenLinks the links between voters that seem
+	// broken. Only [peerProtocol.refreshAlive] sets them.
+	sealed      map[string]bool
+	brokenLinks []node.BrokenLink
 }
 
 // joinAction is the change of the Raft configuration that a join request needs. The zero value

@@ -276,6 +276,7 @@ func (d *discovery) handleAnswer(q joinRequest, a joinAnswer) (reason string, de
 		return "member of cluster " + a.ClusterID + ": waiting for its leader", true, nil
 	case verdictRemoved:
 		d.notMember = true
+		d.node.RecordRemoved()
 		return fmt.Sprintf("this node was removed from cluster %s: %s. Its data is unchanged. "+
 			"To add it again as a new member, stop it, delete its data folder (its volume) and start it",
 			a.ClusterID, a.Detail), true, nil

@@ -5,12 +5,14 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/pki"
@@ -51,6 +53,9 @@ type testNode struct {
 	advertised string
 	// route returns the address at which a connection to an address arrives. It may be nil.
 	route func(address string) string
+	// wires is nil unless the test cuts connections.
+	wires  *rafttest.Wires
+	sealer testSealer
 
 	node    *node.Node
 	cluster *Cluster
@@ -58,6 +63,10 @@ type testNode struct {
 	stop    context.CancelFunc
 	done    chan error
 }
+
+type testSealer struct{ sealed atomic.Bool }
+
+func (s *testSealer) Usable(*fsm.View) (string, bool) { return "no key", !s.sealed.Load() }
 
 // testNodes reserves an address for each name.
 func testNodes(t *testing.T, names ...string) []*testNode {
@@ -110,9 +119,12 @@ func (p *testNode) open() {
 		dial := p.link.Dialer
 		p.link.Dialer = func(ctx context.Context, address string) (net.Conn, error) { return dial(ctx, route(address)) }
 	}
+	if p.wires != nil {
+		p.link.Dialer = p.wires.Dialer(p.address)
+	}
 	log := slog.New(slog.NewTextHandler(p.journal, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	p.node = nodetest.OpenOn(p.t, p.link, node.Config{
-		Name: p.name, DataDir: p.folder, APIAdvertise: p.api, Logger: log,
+		Name: p.name, DataDir: p.folder, APIAdvertise: p.api, Logger: log, Sealer: &p.sealer,
 	}).Node
 	p.t.Cleanup(func() {
 		if p.node != nil {

@@ -77,6 +77,9 @@ func (p *peerProtocol) locate(ctx context.Context, m node.Member, listed string)
 		if err != nil || id.ID != m.ID {
 			continue
 		}
+		if address == listed {
+			p.listedUnderAlias.Store(m.ID, m.Address)
+		}
 		var moved bool
 		moved, obstacle = p.hasMoved(ctx, m, address, id, address == listed)
 		if moved {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/fsm/auditaction"
@@ -31,7 +32,7 @@ func (c *Cluster) Join(ctx context.Context, by node.Requester, address string) (
 		return joined, node.MembershipErrorf(node.CannotJoin, "invalid address %.100q: expected HOST:PORT", address)
 	}
 	err = c.retryChange(ctx, func(view *leaderView) error {
-		q, err := c.joinRequestFor(ctx, address)
+		q, err := c.joinRequestFor(ctx, view, address)
 		if err != nil {
 			return err
 		}
@@ -55,12 +56,12 @@ func (c *Cluster) Join(ctx context.Context, by node.Requester, address string) (
 	return joined, err
 }
 
-func (c *Cluster) joinRequestFor(ctx context.Context, address string) (joinRequest, error) {
+func (c *Cluster) joinRequestFor(ctx context.Context, view *leaderView, address string) (joinRequest, error) {
 	id, err := c.protocol.fetchIdentity(ctx, address)
 	if err != nil {
 		return joinRequest{}, node.MembershipErrorf(node.CannotJoin,
-			"the node at %s %s: start it with --peers of this cluster and --invited",
-			address, describeFailure(err))
+			"the node at %s %s: start it with --invited and --peers %s",
+			address, describeFailure(err), fittingPeers(view.config))
 	}
 	q := joinRequest{
 		ID: id.ID, Name: id.Name, Raft: address, ClusterID: id.ClusterID, HasState: id.HasState, Joining: id.Joining,
@@ -119,15 +120,18 @@ func (c *Cluster) addInvited(ctx context.Context, by node.Requester, view *leade
 	return nil
 }
 
-// Remove removes a member. It fails if the remaining voters that answer would not be a majority.
-// Unless force is set, it also fails if the cluster would tolerate fewer failures. A leader that is
-// asked to remove itself transfers leadership and returns [node.ErrNotLeader]. The other errors are
-// the same as for [Cluster.Join].
+// Remove removes a member. It fails if the remaining voters that answer would not be a majority, or
+// if none of them could lead. Unless force is set, it also fails if the cluster would tolerate
+// fewer failures. A leader that is asked to remove itself transfers leadership and returns
+// [node.ErrNotLeader]. The other errors are the same as for [Cluster.Join].
 func (c *Cluster) Remove(ctx context.Context, by node.Requester, id string, force bool) error {
 	return c.retryChange(ctx, func(view *leaderView) error {
 		m, member := view.config.Find(id)
 		if !member {
 			return node.MembershipErrorf(node.NotMember, "%s is not a member of the cluster", id)
+		}
+		if err := c.protocol.awaitLinks(ctx, view); err != nil {
+			return err
 		}
 		if err := view.checkRemoval(m, force); err != nil {
 			return err
@@ -157,14 +161,7 @@ func (c *leaderView) checkRemoval(m node.Member, force bool) error {
 	if !m.Voter {
 		return nil
 	}
-	voters := c.config.Voters()
-	silent := 0
-	for _, v := range c.config.Members {
-		if v.Voter && !c.alive[v.ID] {
-			silent++
-		}
-	}
-	if voters == 1 {
+	if c.config.Voters() == 1 {
 		return node.MembershipErrorf(node.QuorumAtRisk, "%s is the only voter", m.ID)
 	}
 	if problem := c.removalProblem(m); problem != "" {
@@ -172,17 +169,51 @@ func (c *leaderView) checkRemoval(m node.Member, force bool) error {
 			"removing %s would lose the quorum: %s; restart or remove the others first",
 			m.ID, problem)
 	}
-	after := node.Tolerance(voters-1, silent)
-	if !c.alive[m.ID] {
-		after = node.Tolerance(voters-1, silent-1)
+	before := c.statusWith(c.config)
+	after := c.statusWith(c.config.Without(m.ID))
+	if after.FailuresToStop() == 0 && before.FailuresToStop() > 0 {
+		return node.MembershipErrorf(node.QuorumAtRisk,
+			"without %s, no unsealed voter would reach a majority%s", m.ID, describeWeaknesses(after))
 	}
-	if before := node.Tolerance(voters, silent); after < before && !force {
+	if after.FailureTolerance() < before.FailureTolerance() && !force {
 		return node.MembershipErrorf(node.LessTolerant,
-			"without %s, the cluster tolerates the loss of %d voters instead of %d: "+
+			"without %s, the cluster tolerates the loss of %d voters instead of %d%s: "+
 				"add another node first, or force the removal (--force, ?force=true)",
-			m.ID, after, before)
+			m.ID, after.FailureTolerance(), before.FailureTolerance(), describeWeaknesses(after))
 	}
 	return nil
+}
+
+// statusWith returns what decides the failure tolerance if the cluster has this configuration.
+func (c *leaderView) statusWith(config node.Configuration) (s node.Status) {
+	for _, m := range config.Members {
+		s.Peers = append(s.Peers, node.Peer{ID: m.ID, Voter: m.Voter, Silent: !c.alive[m.ID], Sealed: c.sealed[m.ID]})
+	}
+	for _, link := range c.brokenLinks {
+		_, hasFrom := config.Find(link.From)
+		_, hasTo := config.Find(link.To)
+		if hasFrom && hasTo {
+			s.BrokenLinks = append(s.BrokenLinks, link)
+		}
+	}
+	return s
+}
+
+// describeWeaknesses lists the sealed voters and the broken links in parentheses, or returns "".
+func describeWeaknesses(s node.Status) string {
+	var list []string
+	for _, p := range s.Peers {
+		if p.Voter && p.Sealed {
+			list = append(list, p.ID+" is sealed, see keysteward seal status")
+		}
+	}
+	for _, link := range s.BrokenLinks {
+		list = append(list, link.From+" cannot reach "+link.To)
+	}
+	if len(list) == 0 {
+		return ""
+	}
+	return " (" + strings.Join(list, "; ") + ")"
 }
 
 // Promote makes a member a voter if it has caught up. The call is optional, because the leader soon

@@ -59,6 +59,8 @@ type Identity struct {
 	// Objection says why a node without state refuses to bootstrap a cluster. Older versions omit
 	// it.
 	Objection string `json:"objection,omitempty"`
+	// Reaches is [node.MemberReport.Reaches]. Older versions omit it.
+	Reaches string `json:"reaches,omitempty"`
 }
 
 const (
@@ -98,6 +100,9 @@ type peerProtocol struct {
 	moveObstacles sync.Map
 	// copyChecked is closed after the first round of the [copyCheck].
 	copyChecked chan struct{}
+	// listedUnderAlias has the members that also answer at another address, the one in --peers. It
+	// maps the member's ID to its address at that time.
+	listedUnderAlias sync.Map
 
 	mu sync.Mutex
 	// loggedVerdicts has the last logged answer to each node's join request, by node name. A
@@ -207,6 +212,7 @@ func (p *peerProtocol) serveIdentity(w http.ResponseWriter, _ *http.Request) {
 		Process:      p.link.Process(),
 		Founders:     formatPeers(p.initialMembers),
 		Objection:    p.ownObjection(),
+		Reaches:      p.node.Reaches(),
 	})
 }
 

@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/sleep"
@@ -41,6 +42,7 @@ func (p *peerProtocol) queryAll(ctx context.Context) {
 		}
 	}
 	requests.Wait()
+	p.node.UpdateBrokenLinks()
 }
 
 func (p *peerProtocol) queryMember(ctx context.Context, peer node.Peer) {
@@ -63,28 +65,48 @@ func (p *peerProtocol) queryMember(ctx context.Context, peer node.Peer) {
 		Unfit:        id.Unfit,
 		FeatureLevel: id.FeatureLevel,
 		Mark:         id.Mark,
+		Reaches:      id.Reaches,
 	})
 }
 
-// refreshAlive queries all members to find out which are reachable. The leader's last reports can
-// be a second old, and a new leader may have none.
+// refreshAlive queries all members to find out which are reachable or sealed, and which reach each
+// other. The leader's last reports can be a second old, and a new leader may have none.
 func (p *peerProtocol) refreshAlive(ctx context.Context, view *leaderView) {
 	ctx, cancel := context.WithTimeout(ctx, queryInterval)
 	defer cancel()
 	var mu sync.Mutex
 	var requests sync.WaitGroup
 	alive := map[string]bool{p.node.ID(): true}
+	sealed := make(map[string]bool)
+	reaches := make(map[string]string)
 	for _, m := range view.config.Members {
 		requests.Go(func() {
 			if id, err := p.fetchIdentity(ctx, m.Address); err == nil && id.ID == m.ID && !id.DiskHangs {
 				mu.Lock()
 				defer mu.Unlock()
 				alive[m.ID] = true
+				sealed[m.ID] = id.Sealed
+				reaches[m.ID] = id.Reaches
 			}
 		})
 	}
 	requests.Wait()
 	view.alive = alive
+	view.sealed = sealed
+	view.brokenLinks = node.FindBrokenLinks(view.config.Members, "", reaches)
+}
+
+// awaitLinks refreshes the view until no link seems broken, but for at most [node.LinkGrace]. The
+// others may not have polled a member yet that has just started or joined.
+func (p *peerProtocol) awaitLinks(ctx context.Context, view *leaderView) error {
+	began := time.Now()
+	for len(view.brokenLinks) > 0 && time.Since(began) < node.LinkGrace {
+		if err := sleep.For(ctx, reconcileInterval); err != nil {
+			return err
+		}
+		p.refreshAlive(ctx, view)
+	}
+	return nil
 }
 
 // recordRestore records the latest restore from a backup that another member knows of. The argument

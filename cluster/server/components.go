@@ -355,6 +355,8 @@ func (o *options) apiConfig(c *components, callers access.Config) api.Config {
 			Backups:  c.backupStatus(),
 			Notes:    c.readinessNotes,
 			Version:  o.version,
+
+			StatefulSet: c.replicaWatcher != nil,
 		},
 	}
 }
@@ -393,7 +395,7 @@ func (c *components) readinessNotes() []node.Check {
 	list = append(list, c.hangNotes()...)
 	list = append(list, c.chainNotes()...)
 	list = append(list, c.certificates.caNotes()...)
-	for _, check := range []node.Check{c.node.ProcessorCheck(), c.node.DiskSpeedCheck()} {
+	for _, check := range []node.Check{c.node.ProcessorCheck(), c.node.DiskSpeedCheck(), c.cluster.PeersCheck()} {
 		if !check.OK {
 			list = append(list, check)
 		}

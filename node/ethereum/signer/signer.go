@@ -290,7 +290,8 @@ func (s *Signer) Stale() bool {
 }
 
 // Ready returns an error if this node cannot sign because it is sealed, its disk hangs, its flags
-// name another network, it has missed a restore, or it has a restore that is not confirmed yet.
+// name another network, it has missed a restore, it has a restore that is not confirmed yet, or it
+// was removed from the cluster.
 func (s *Signer) Ready() error {
 	if reason, sealed := s.secrets.keys.Sealed(); sealed {
 		return fmt.Errorf("%w: this node is sealed: %s", ErrUnavailable, reason)
@@ -301,7 +302,15 @@ func (s *Signer) Ready() error {
 	if err := s.node.WrongNetwork(); err != nil {
 		return fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
-	return s.checkRestore()
+	return cmp.Or(s.checkRestore(), s.checkMember())
+}
+
+// checkMember fails on a removed node, which would wait in vain for a leader.
+func (s *Signer) checkMember() error {
+	if s.node.Removed() {
+		return fmt.Errorf("%w: %w", ErrUnavailable, node.ErrRemoved)
+	}
+	return nil
 }
 
 // checkDisk fails while the disk hangs, because the node then learns of no new state and no new
@@ -334,7 +343,7 @@ const retryPause = 20 * time.Millisecond
 // again.
 func (s *Signer) retry(ctx context.Context, ask func(context.Context) error) error {
 	for {
-		if err := s.checkDisk(); err != nil {
+		if err := cmp.Or(s.checkDisk(), s.checkMember()); err != nil {
 			return err
 		}
 		changed := s.node.AwaitLeader(ctx)

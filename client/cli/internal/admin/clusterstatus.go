@@ -77,11 +77,17 @@ func (l *listing) clusterStatus(ctx context.Context, cmd *cobra.Command, c *clie
 	return cmp.Or(l.Print(cmd.OutOrStdout(), shown, func(g *kit.Grid) { s.table(g, shown.Nodes, l.Wide) }), s.check())
 }
 
-var errNoLeader = errors.New("the cluster has no leader: see \"No leader\" in the runbook")
+var (
+	errNoLeader = errors.New("the cluster has no leader: see \"No leader\" in the runbook")
+	errRemoved  = errors.New("this server was removed from the cluster: give the remaining members in --server")
+)
 
 // check returns an error if the cluster has no leader or no quorum. A member is not counted as down
 // just because this command cannot reach it: the command may run behind a port-forward.
 func (s clusterState) check() error {
+	if s.Removed {
+		return errRemoved
+	}
 	if s.Leader == "" {
 		return errNoLeader
 	}
@@ -109,6 +115,9 @@ func (s clusterState) table(g *kit.Grid, rows []wire.Node, wide bool) {
 		g.Row(node.ID, s.role(node), s.state(node), lagText(node), node.API, node.Raft, reportAge(node))
 	}
 	s.summary(g)
+	for _, link := range s.BrokenLinks {
+		g.Note("WARNING: %s cannot reach %s", link.From, link.To)
+	}
 	for _, node := range s.Nodes {
 		if node.Waiting != "" {
 			g.Note("%s does not vote yet: %s", node.ID, node.Waiting)
@@ -135,6 +144,8 @@ func (s clusterState) summary(g *kit.Grid) {
 	// Only the leader knows the lag of the members, and which of them are reachable.
 	fromLeader := slices.ContainsFunc(s.Nodes, func(n wire.Node) bool { return n.Lag >= 0 })
 	switch voters, _ := s.voters(); {
+	case s.Removed:
+		g.Note("%s, term %d, as last known to a removed node", name, s.Term)
 	case s.Leader == "":
 		g.Note("%s, term %d", name, s.Term)
 		g.Note("NO LEADER: changes are not possible")

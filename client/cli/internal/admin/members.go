@@ -37,6 +37,9 @@ node must be running, with an empty data folder, --peers of this cluster and --i
 Nodes that continue the series of founding members (ks-3 after ks-2), and members that
 lost their disk, join automatically.
 
+Standard error ends with the --peers that fits now. If the node is sealed, it also names
+the key for keysteward seal add.
+
 ` + kit.ExitHelp,
 		Example: "  keysteward cluster join node-4:8300",
 		Args:    kit.OneArgument("address HOST:PORT"),
@@ -52,9 +55,11 @@ lost their disk, join automatically.
 				f.Done(cmd, kit.Fields{"id": m.ID, "voter": m.Voter},
 					"%s is a member and votes %s",
 					m.ID, map[bool]string{true: "already", false: "once it has caught up"}[m.Voter])
-				return nil
+			} else if err := f.awaitVote(ctx, cmd, a, c, m.ID); err != nil {
+				return err
 			}
-			return f.awaitVote(ctx, cmd, a, c, m.ID)
+			f.adviseAfterJoin(ctx, cmd, c, m.ID)
+			return nil
 		}),
 	}
 	f.AddTo(cmd, joinTimeout)
@@ -112,12 +117,20 @@ instead.
 
 The removal is rejected if the reachable members would lose the quorum, even with
 --force. A reachable voter is removed only with --force if the cluster would tolerate
-fewer failures afterwards.
+fewer failures afterwards. Sealed voters cannot lead, and voters that cannot reach each
+other cannot elect each other, so both lower that number.
+
+Standard error ends with what is left to update: a TPM's key that no member uses, the
+proxies' --signer, and --peers.
 
 ` + kit.ExitHelp,
 		Args: kit.OneArgument("node"),
 		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
-			id, err := findMember(ctx, c, args[0])
+			cluster, err := c.ClusterOfLeader(ctx)
+			if err != nil {
+				return err
+			}
+			id, err := memberID(cluster, args[0])
 			if err != nil {
 				return err
 			}
@@ -126,6 +139,7 @@ fewer failures afterwards.
 			}
 			f.Done(cmd, kit.Fields{"removed": id},
 				"%s removed. Delete its data folder before a node with this name starts again", id)
+			f.adviseAfterRemoval(ctx, cmd, c, cluster, id)
 			return nil
 		}),
 	}
@@ -201,6 +215,10 @@ func findMember(ctx context.Context, c *client.Client, name string) (string, err
 	if err != nil {
 		return "", err
 	}
+	return memberID(cluster, name)
+}
+
+func memberID(cluster wire.Cluster, name string) (string, error) {
 	var found []string
 	for _, n := range cluster.Nodes {
 		if n.ID == name {

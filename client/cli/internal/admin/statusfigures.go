@@ -35,6 +35,8 @@ func (v *statusView) memberName(id string) string {
 func (v *statusView) members() {
 	c := v.Cluster
 	switch {
+	case c.Removed:
+		v.summaryLine("Members", "unknown to a removed node")
 	case c.Leader == "":
 		v.summaryLine("Members", "no leader: changes are not possible")
 	case c.FailureTolerance == 0:

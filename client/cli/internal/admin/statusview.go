@@ -118,9 +118,11 @@ func (v *statusView) verdict() (style, text string) {
 
 func (v *statusView) headline() {
 	style, verdict := v.verdict()
-	leader := "no leader"
+	leader := ""
 	if v.Cluster.Leader != "" {
 		leader = "leader " + v.memberName(v.Cluster.Leader)
+	} else if !v.Cluster.Removed {
+		leader = "no leader"
 	}
 	// The headline names the leader, because many attention items can push the list of members off
 	// the screen.
