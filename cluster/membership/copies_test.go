@@ -111,6 +111,7 @@ func TestCopyIsMarkedOnceItsOriginalHasRestarted(t *testing.T) {
 		requireWaits(t, early, "this node has moved")
 		requireUnmarked(t, early)
 
+		early.report = new(Report)
 		early.up()
 		requireWaits(t, early, "this node has moved")
 		originals[0].up()
