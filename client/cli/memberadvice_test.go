@@ -69,6 +69,10 @@ func TestChangesOfMembersEndWithAdvice(t *testing.T) {
 		{ID: "tpm:03", Kind: "tpm", Nodes: []string{"m1-03"}},
 	}}
 	shared := []wire.SealKey{{ID: "file:0f", Kind: "file", Wraps: true, Nodes: []string{"n1-01", "n2-02", "m1-03"}}}
+	otherFile := changingCluster{keys: []wire.SealKey{
+		{ID: "file:0f", Kind: "file", Wraps: true, Nodes: []string{"n1-01", "n2-02"}},
+		{ID: "file:03", Kind: "file", Nodes: []string{"m1-03"}},
+	}}
 	for name, test := range map[string]struct {
 		cluster changingCluster
 		command string
@@ -77,7 +81,8 @@ func TestChangesOfMembersEndWithAdvice(t *testing.T) {
 	}{
 		"join":                 {changingCluster{keys: shared}, join, []string{afterJoin}},
 		"join without waiting": {changingCluster{keys: shared}, join + " --no-wait", []string{afterJoin}},
-		"join with a new TPM":  {tpms, join, []string{"keysteward seal add tpm:03\n", afterJoin}},
+		"join with a new TPM":  {tpms, join, []string{"machine, then run: keysteward seal add tpm:03\n", afterJoin}},
+		"join with a new file": {otherFile, join, []string{"as well, then run: keysteward seal add file:03", afterJoin}},
 		"join, and keys hang":  {changingCluster{}, join, []string{"keysteward seal add", afterJoin}},
 		"remove":               {changingCluster{keys: shared}, remove, []string{proxies, afterRemoval}},
 		"remove a TPM":         {tpms, remove, []string{"keysteward seal remove tpm:02\n", proxies, afterRemoval}},

@@ -83,9 +83,14 @@ func adviseOnSeal(ctx context.Context, cmd *cobra.Command, c *client.Client, mem
 	addable := slices.IndexFunc(own, func(k wire.SealKey) bool { return !k.Removed })
 	switch {
 	case slices.ContainsFunc(own, wraps):
-	case addable >= 0:
+	case addable >= 0 && own[addable].Kind == tpmKind:
 		advise(cmd, "%s is sealed until its key-encryption key is added. Compare the ID with the output of "+
 			"keysteward server seal-id on its machine, then run: keysteward seal add %s", member.ID, own[addable].ID)
+	case addable >= 0:
+		// The leader can add any other kind of key only if it has that key itself.
+		advise(cmd, "%s is sealed, because the cluster does not use its key-encryption key. Restart it with the "+
+			"members' --seal. Or give all members its key as well, then run: keysteward seal add %s",
+			member.ID, own[addable].ID)
 	case member.Sealed:
 		advise(cmd, "%s is sealed. keysteward seal status says why, and whether it needs keysteward seal add.",
 			member.ID)
