@@ -147,7 +147,7 @@ func startProposer(m *machines, proxy *signerProxy) *proposer {
 	running.Go(func() { assert.NoError(m.t, p.stalls.measure(ctx, m.nodes.Path("stalls"))) })
 	running.Go(func() {
 		for slot := first + 1; sleep.For(ctx, time.Until(m.chain.Start(slot))) == nil; slot++ {
-			p.propose(slot)
+			p.propose(context.WithoutCancel(ctx), slot)
 		}
 	})
 	return p
@@ -164,11 +164,11 @@ func (m *machines) awaitBlock(proxy *signerProxy) (slot int64) {
 	return slot
 }
 
-func (p *proposer) propose(slot int64) {
+func (p *proposer) propose(ctx context.Context, slot int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	began := time.Now()
-	signature, err := p.proxy.Sign(p.m.t.Context(), p.m.key, p.m.chain.Block(slot, 0))
+	signature, err := p.proxy.Sign(ctx, p.m.key, p.m.chain.Block(slot, 0))
 	if err != nil {
 		p.lost = append(p.lost, lostBlock{period: period{began, time.Now()}, slot: slot, err: err})
 		return
