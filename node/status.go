@@ -121,7 +121,8 @@ func (n *Node) Status() Status {
 	s.Unfit = n.unfitReason() != ""
 	_, elected := n.raft.LeaderWithID()
 	s.ElectedID = string(elected)
-	if inSession(view, s) {
+	// Raft still names the leader of a removed node until its heartbeat timeout has passed.
+	if inSession(view, s) && !s.Removed {
 		s.LeaderID = s.ElectedID
 		s.LeaderAPI = view.Member(s.LeaderID).GetApiUrl()
 	}

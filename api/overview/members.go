@@ -38,7 +38,6 @@ func clusterFigures(view *fsm.View, status node.Status, reports map[string]recei
 	}
 	if status.Removed {
 		// The node has no members of its own any more, and may not even be allowed to ask them.
-		f.Leader = ""
 		return f
 	}
 	if level := view.Meta().GetFeatureLevel(); reports[status.LeaderID].HoldsLevel && level < fsm.FeatureLevel {
