@@ -2,6 +2,7 @@ package membership
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -109,13 +110,22 @@ func TestRollingRestartBreaksNoLinkAndRemovesNobody(t *testing.T) {
 			p.up()
 			require.Never(t, isAlarmed, 2*node.LinkGrace, 50*time.Millisecond)
 		}
-		// The others have not polled a member that has only just started.
-		l = leader(t, list...)
-		rest := slices.DeleteFunc(slices.Clone(list), func(p *testNode) bool { return p == l })
-		rest[0].down()
-		require.Never(t, isAlarmed, node.LinkGrace, 50*time.Millisecond)
-		rest[0].up()
-		require.NoError(t, l.cluster.Remove(t.Context(), alice(), rest[1].node.ID(), false))
+	})
+}
+
+// A member that has just started reaches nobody yet. If that counted, the tolerance would be 0
+// already, and any removal would pass.
+func TestRemovalRightAfterARestartIsJudgedByWhatLasts(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		l, followers := wiredCluster(t, "n1", "n2", "n3")
+		followers[0].down()
+		eventually(t, "the other follower has noticed it", func() bool {
+			return !strings.Contains(followers[1].node.Reaches(), followers[0].name+"-")
+		})
+		followers[0].up()
+		requireMembershipError(t, l.cluster.Remove(t.Context(), alice(), followers[0].node.ID(), false),
+			node.LessTolerant, "the loss of 0 voters instead of 1: ")
 	})
 }
 

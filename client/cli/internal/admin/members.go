@@ -111,9 +111,9 @@ func removeMemberCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove NODE",
 		Short: "Remove a member",
-		Long: `Remove a member, by ID or name. Stop its process before or after, and delete its data
-folder: a node with this data cannot join again. In Kubernetes, scale the StatefulSet
-instead.
+		Long: `Remove a member, by ID or name. Stop its process before or after. A node with its data
+cannot join again, but one with an empty folder can: disable the node's service before you
+delete the folder. In Kubernetes, scale the StatefulSet instead.
 
 The removal is rejected if the reachable members would lose the quorum, even with
 --force. A reachable voter is removed only with --force if the cluster would tolerate
