@@ -25,9 +25,9 @@ const (
 //  1. It asks only once the node has the slot's block, or the slot's attestations are due. Prysm
 //     gives its first answer of a slot to all its clients, so after an earlier request they would
 //     vote for an old head, and in an epoch's first slot for a wrong target.
-//  2. It asks a node that is more than two epochs behind once, and not again until the node's head
-//     has reached the slot of that request. Lighthouse processes every epoch since its head anew
-//     for each request.
+//  2. It asks a node that is more than two epochs behind once, because Lighthouse processes every
+//     epoch since its head anew for each request. It asks again only after the node's head has
+//     reached the slot of that request, or has moved and then stood still for an epoch.
 //
 // A request names its slot, so it is harmless if it is delayed into the next one. A VoteReader is
 // not safe for concurrent use.
@@ -36,6 +36,8 @@ type VoteReader struct {
 	clock  beaconapi.Clock
 	// behind is the last request that the node got while it was far behind.
 	behind voteAnswer
+	// head is the slot of the node's head, as it has been since the slot headSince.
+	head, headSince uint64
 }
 
 // voteAnswer is the result of a request for a slot, and the slot of the node's head at that time.
@@ -73,12 +75,16 @@ func (r *VoteReader) Read(ctx context.Context, q VoteQuery) (*Vote, error) {
 	if head/r.clock.PerEpoch+maxEpochsBehind >= q.Slot/r.clock.PerEpoch {
 		return r.ask(ctx, q)
 	}
-	if head < r.behind.slot {
-		return r.recall(q.Slot, head)
+	if head != r.head {
+		r.head = head
+		r.headSince = q.Slot
 	}
-	vote, err := r.ask(ctx, q)
-	r.behind = voteAnswer{slot: q.Slot, head: head, vote: vote, err: err}
-	return vote, err
+	hasSettledElsewhere := head != r.behind.head && q.Slot >= r.headSince+r.clock.PerEpoch
+	if head >= r.behind.slot || hasSettledElsewhere {
+		vote, err := r.ask(ctx, q)
+		r.behind = voteAnswer{slot: q.Slot, head: head, vote: vote, err: err}
+	}
+	return r.recall(q.Slot, head)
 }
 
 // awaitBlockOrDeadline returns the slot of the node's head, once the first rule allows a request.
@@ -102,12 +108,16 @@ func (r *VoteReader) awaitBlockOrDeadline(ctx context.Context, q VoteQuery) (uin
 
 // recall answers for a node that is far behind and has been asked. While its head stays the same,
 // so do the source of its votes and the root of their target.
+//
+// If its vote is not known, the node counts as syncing and never as silent. It may be behind
+// because it rejects an invalid chain, and one failed request must not end its objection.
 func (r *VoteReader) recall(slot, head uint64) (*Vote, error) {
 	if head != r.behind.head {
 		return nil, fmt.Errorf("%w: its head is slot %d, and it is slot %d", beaconapi.ErrSyncing, head, slot)
 	}
 	if r.behind.err != nil {
-		return nil, r.behind.err
+		return nil, fmt.Errorf("%w: its head is slot %d, and its only request has failed: %s",
+			beaconapi.ErrSyncing, head, r.behind.err.Error())
 	}
 	vote := *r.behind.vote
 	vote.Slot = slot

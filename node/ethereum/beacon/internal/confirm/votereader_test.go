@@ -1,6 +1,7 @@
 package confirm
 
 import (
+	"net/http"
 	"testing"
 	"time"
 
@@ -82,6 +83,41 @@ func TestNodeThatIsFarBehindIsAskedOnceAndStillCounts(t *testing.T) {
 			require.NoError(j.t, j.Confirm(j.t.Context(), vote, time.Now()))
 		}
 		require.Len(j.t, j.questions(), 1)
+	})
+}
+
+func TestNodeThatIsFarBehindCountsAgainstAfterItsRequestFailed(t *testing.T) {
+	t.Parallel()
+	withJury(t, Confirmation{2, Enforce}, []string{wrong, right}, func(j *jury) {
+		j.stopHead(1, 7*32)
+		j.nodes[1].Set(func(n *beacontest.Node) {
+			n.Intercept = beacontest.Refuse("attestation_data", http.StatusInternalServerError)
+		})
+		for epoch := uint64(10); epoch < 14; epoch++ {
+			j.goToDeadline(epoch, 6)
+			j.requireError(wrong, ErrUnconfirmed)
+		}
+		require.Len(j.t, j.nodes[1].Take("attestation_data"), 1)
+	})
+}
+
+func TestNodeThatCatchesUpWithAHaltedChainIsAskedOnceMore(t *testing.T) {
+	t.Parallel()
+	withJury(t, Confirmation{1, Strict}, []string{right}, func(j *jury) {
+		j.stopHead(0, 7*32)
+		j.goToDeadline(10, 6)
+		require.NoError(j.t, j.Confirm(j.t.Context(), j.voteFor(right), time.Now()))
+		j.stopHead(0, 7*32+1)
+		j.goToDeadline(11, 6)
+		require.Error(j.t, j.Confirm(j.t.Context(), j.voteFor(right), time.Now()))
+		stalled := j.voteFor(right)
+		for epoch := uint64(12); epoch < 15; epoch++ {
+			j.goToDeadline(epoch, 7)
+			vote := j.voteFor(right)
+			vote.Source = stalled.Source
+			require.NoError(j.t, j.Confirm(j.t.Context(), vote, time.Now()))
+		}
+		require.Len(j.t, j.questions(), 2)
 	})
 }
 
