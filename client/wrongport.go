@@ -26,7 +26,8 @@ func isWrongPort(err error) bool {
 }
 
 // checkPort returns a wrongPortError if an answer comes from a remote signer, or from a TLS port
-// that has received plain HTTP. Every other answer could be that of a gateway during an outage.
+// to which this client has sent plain HTTP. Every other answer could be that of a gateway during an
+// outage.
 //
 // Call it even if reading the body has failed. A TLS port does not read the rest of a long request,
 // so its answer is followed by a reset of the connection.
@@ -39,8 +40,6 @@ func checkPort(target *url.URL, status int, body []byte) error {
 		advice = "this is the port of the remote signer: give the port of the API (the servers' --api-addr)"
 	case expectsTLS && target.Scheme == schemeHTTP:
 		advice = "this port uses TLS: write https:// instead of http://"
-	case expectsTLS:
-		advice = "a gateway has sent plain HTTP to a port that uses TLS: make it use HTTPS for the servers"
 	default:
 		return nil
 	}

@@ -3,6 +3,7 @@ package client
 import (
 	"io"
 	"net/http"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -73,6 +74,12 @@ func TestNoOtherErrorOfAGatewayCountsAsAWrongPort(t *testing.T) {
 			require.NoError(t, err, "%d %s", status, body)
 		}
 	}
+}
+
+func TestGatewayThatForgetsTLSIsAnOutage(t *testing.T) {
+	t.Parallel()
+	answer := wrongPorts["Go"]
+	require.NoError(t, checkPort(&url.URL{Scheme: "https"}, answer.status, []byte(answer.body)))
 }
 
 func TestPortWithTLSIsRecognizedAfterALongRequest(t *testing.T) {
