@@ -132,6 +132,10 @@ func TestManifestsOnAnAPIServer(t *testing.T) {
 		t.Parallel()
 		a.testUpgrades(t)
 	})
+	t.Run("repaired copy of the CA", func(t *testing.T) {
+		t.Parallel()
+		a.testJobRepairsCACopy(t)
+	})
 	t.Run("revisions", func(t *testing.T) {
 		t.Parallel()
 		a.testRevisions(t)

@@ -49,14 +49,17 @@ func (r release) job(t *testing.T) *batchv1.Job {
 	return &jobs.Items[0]
 }
 
-// failJob reports what the controller of Jobs would.
-func (r release) failJob(t *testing.T) {
+// endJob reports what the controller of Jobs would: first how the Job will end, and then its end.
+func (r release) endJob(t *testing.T, outcome, end batchv1.JobConditionType) {
 	t.Helper()
 	job := r.job(t)
 	job.Status.StartTime = new(metav1.Now())
+	if end == batchv1.JobComplete {
+		job.Status.CompletionTime = job.Status.StartTime
+	}
 	job.Status.Conditions = []batchv1.JobCondition{
-		{Type: batchv1.JobFailureTarget, Status: corev1.ConditionTrue},
-		{Type: batchv1.JobFailed, Status: corev1.ConditionTrue},
+		{Type: outcome, Status: corev1.ConditionTrue},
+		{Type: end, Status: corev1.ConditionTrue},
 	}
 	_, err := r.api.admin.BatchV1().Jobs(r.namespace).UpdateStatus(t.Context(), job, metav1.UpdateOptions{})
 	require.NoError(t, err)
@@ -78,7 +81,7 @@ func (a *api) testUpgrades(t *testing.T) {
 	require.Nil(t, r.job(t).Spec.TTLSecondsAfterFinished, "Helm 4 fails if the Job vanishes while it waits")
 	require.False(t, r.replacesJob(t, "--set=log.level=debug"))
 	for range 3 {
-		r.failJob(t)
+		r.endJob(t, batchv1.JobFailureTarget, batchv1.JobFailed)
 		require.True(t, r.replacesJob(t), "a failed Job is replaced")
 		require.False(t, r.replacesJob(t), "its replacement stays")
 	}

@@ -66,14 +66,21 @@ spec:
 The Job runs again when its name changes, and an unchanged release must keep the name. It takes the arguments of
 keysteward.secretsPod. The name depends on:
 - the pod, which is immutable;
-- the CA in the manifest, so that a rollback to another one is followed by a new copy;
+- with a copy of the CA, that CA and all values, so that a rollback, which can put an old CA back, is followed by a new copy;
 - with a time to live in the values, all values and the chart's version, so that an upgrade that changes anything gets the whole time.
 Of three such names, the one whose Job exists and has not failed is used, or else the first free one. So an upgrade replaces a
-failed Job, and Helm needs no permission to list Jobs.
+failed Job, and Helm needs no permission to list Jobs. A complete Job counts as failed if the copy of the CA is missing.
 */ -}}
 {{- define "keysteward.initJobName" -}}
 {{- $root := .root -}}
 {{- $inputs := list (include "keysteward.secretsPod" .) (include "keysteward.copiedCa" $root) -}}
+{{- $ended := list "Failed" "FailureTarget" -}}
+{{- if and (include "keysteward.caCopy" $root) (not (include "keysteward.copiedCa" $root)) -}}
+{{- $ended = append $ended "Complete" -}}
+{{- end -}}
+{{- if include "keysteward.caCopy" $root -}}
+{{- $inputs = append $inputs (omit $root.Values "global") -}}
+{{- end -}}
 {{- if int $root.Values.initJob.ttlSecondsAfterFinished -}}
 {{- $inputs = concat $inputs (list $root.Values $root.Chart.Version) -}}
 {{- end -}}
@@ -84,17 +91,17 @@ failed Job, and Helm needs no permission to list Jobs.
 {{- $job := lookup "batch/v1" "Job" $root.Release.Namespace $name -}}
 {{- if not $job -}}
 {{- $free = append $free $name -}}
-{{- else if not (include "keysteward.jobFailed" $job) -}}
+{{- else if not (include "keysteward.jobHas" (dict "job" $job "conditions" $ended)) -}}
 {{- $working = append $working $name -}}
 {{- end -}}
 {{- end -}}
 {{- concat $working $free | first | default $first -}}
 {{- end -}}
 
-{{- /* Not empty if this Job has failed, or only waits for its pods to end before it does. */ -}}
-{{- define "keysteward.jobFailed" -}}
-{{- range dig "status" "conditions" list . -}}
-{{- if and (has .type (list "Failed" "FailureTarget")) (eq .status "True") -}}
+{{- /* Not empty if one of these conditions of the Job is true. */ -}}
+{{- define "keysteward.jobHas" -}}
+{{- range dig "status" "conditions" list .job -}}
+{{- if and (has .type $.conditions) (eq .status "True") -}}
 true
 {{- end -}}
 {{- end -}}
