@@ -93,10 +93,10 @@ func TestNoVoteAfterAChangeOfTheNetworkConflictsWithAFormerSigner(t *testing.T) 
 		if rapid.Bool().Draw(t, "confirmed") {
 			r.ok(confirmationOf(key))
 		}
-		attestAt(r, key, wrongEpoch*32, 5)
+		_ = attestAt(r, key, wrongEpoch*32, 5)
 		if rapid.Bool().Draw(t, "attested") {
 			r.passSlots(32)
-			attestAt(r, key, (wrongEpoch+1)*32, rapid.SampledFrom([]uint64{5, wrongEpoch}).Draw(t, "source"))
+			_ = attestAt(r, key, (wrongEpoch+1)*32, rapid.SampledFrom([]uint64{5, wrongEpoch}).Draw(t, "source"))
 		}
 
 		if rapid.Bool().Draw(t, "record erased first") {
