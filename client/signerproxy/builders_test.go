@@ -78,7 +78,7 @@ func TestRefusedBuildersAreReportedAndTakeNoPodOutOfService(t *testing.T) {
 func TestASuccessfulAnswerDoesNotProveThatAClientKnowsBuilders(t *testing.T) {
 	t.Parallel()
 	l := newSteppedLoader(t, "0xa", "0xb", "0xc")
-	old := &prysm{token: "secret", signer: "http://127.0.0.1:9000", keys: map[string]string{}}
+	old := newPrysm(newClientRules(t.Errorf))
 	l.keymanager = openKeymanager(t, start(t, old.ServeHTTP).URL, "")
 	l.steps(2)
 	require.Equal(t, wire.ClientFindings{Checked: true, LacksBuilderConfig: true}, l.nextReport().Client)

@@ -34,6 +34,16 @@ type prysm struct {
 	refuse     bool
 	lists      int
 	largestAdd int
+	rules      *clientRules
+}
+
+func newPrysm(rules *clientRules) *prysm {
+	return &prysm{token: "secret", signer: "http://localhost:9000", keys: map[string]string{}, rules: rules}
+}
+
+func (c *prysm) has(key string) bool {
+	_, found := c.keys[key]
+	return found
 }
 
 func (c *prysm) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -67,6 +77,7 @@ func (c *prysm) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case route == "POST remotekeys":
 		c.largestAdd = max(c.largestAdd, len(request.RemoteKeys))
 		for _, key := range request.RemoteKeys {
+			c.rules.imports([]string{key.Pubkey}, c.has)
 			if c.refuse {
 				data = append(data, map[string]string{
 					"status":  "error",
@@ -78,13 +89,16 @@ func (c *prysm) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			data = append(data, map[string]string{"status": "imported"})
 		}
 	case route == "DELETE remotekeys":
+		c.rules.deletes(request.Pubkeys)
 		for _, key := range request.Pubkeys {
 			delete(c.keys, key)
 			c.others = slices.DeleteFunc(c.others, func(k remoteKey) bool { return k.Pubkey == key })
 			data = append(data, map[string]string{"status": "deleted"})
 		}
 	case route == "POST feerecipient":
-		c.keys[path.Base(path.Dir(r.URL.Path))] = request.Ethaddress
+		key := path.Base(path.Dir(r.URL.Path))
+		c.rules.posts(key, feeRecipient, c.keys[key] == request.Ethaddress)
+		c.keys[key] = request.Ethaddress
 		w.WriteHeader(http.StatusAccepted)
 		return
 	case route == "GET feerecipient":
@@ -176,7 +190,7 @@ type pod struct {
 func newPod(t *testing.T, keys ...string) *pod {
 	t.Helper()
 	p := &pod{
-		T: t, client: &prysm{token: "secret", signer: "http://localhost:9000", keys: map[string]string{}},
+		T: t, client: newPrysm(newClientRules(t.Errorf)),
 		leader: &leader{keys: keys, recipient: "0xfee", signature: status(http.StatusOK, "0x51")},
 	}
 	p.config = Config{

@@ -29,6 +29,15 @@ type memoryClient struct {
 	unlisted bool
 	// writes lists the calls that could change something.
 	writes []string
+	rules  *clientRules
+}
+
+func newMemoryClient(rules *clientRules) *memoryClient {
+	return &memoryClient{values: map[keySetting]string{}, fixed: map[keySetting]string{}, rules: rules}
+}
+
+func (c *memoryClient) has(key string) bool {
+	return slices.ContainsFunc(c.keys, func(k remoteKey) bool { return k.Pubkey == key })
 }
 
 type keySetting struct {
@@ -55,6 +64,7 @@ func (c *memoryClient) list(context.Context) ([]remoteKey, error) {
 }
 
 func (c *memoryClient) add(_ context.Context, keys []string) error {
+	c.rules.imports(keys, c.has)
 	if err := c.call("add", keys); err != nil || c.unlisted {
 		return err
 	}
@@ -65,6 +75,7 @@ func (c *memoryClient) add(_ context.Context, keys []string) error {
 }
 
 func (c *memoryClient) remove(_ context.Context, keys []string) error {
+	c.rules.deletes(keys)
 	if err := c.call("remove", keys); err != nil {
 		return err
 	}
@@ -92,6 +103,7 @@ func (c *memoryClient) setSetting(_ context.Context, key string, s setting, valu
 	if err := c.call("set", key, s); err != nil {
 		return err
 	}
+	c.rules.posts(key, s, c.value(key, s) == value)
 	c.values[keySetting{key, s}] = value
 	return nil
 }
@@ -135,7 +147,7 @@ type steppedLoader struct {
 
 func newSteppedLoader(t *testing.T, keys ...string) *steppedLoader {
 	t.Helper()
-	l := &steppedLoader{t: t, client: &memoryClient{values: map[keySetting]string{}, fixed: map[keySetting]string{}}}
+	l := &steppedLoader{t: t, client: newMemoryClient(newClientRules(t.Errorf))}
 	l.restartProxy("lido")
 	l.share.Keys = keys
 	return l

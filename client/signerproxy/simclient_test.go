@@ -44,6 +44,19 @@ type simClient struct {
 	// used has the settings of single keys, and reported what the keymanager API says of them.
 	used, reported map[keySetting]string
 	pod            *simPod
+	rules          *clientRules
+}
+
+func newSimClient(s *simulation, p *simPod, name string, rules *clientRules) *simClient {
+	return &simClient{
+		sim: s, pod: p, name: name, keys: map[string]*simKey{}, indexKnown: map[string]uint64{},
+		used: map[keySetting]string{}, reported: map[keySetting]string{}, rules: rules,
+	}
+}
+
+// has is false for a key that Teku is importing again, whose record the simulation keeps.
+func (c *simClient) has(key string) bool {
+	return c.keys[key] != nil && c.keys[key].attestsFrom != never
 }
 
 // simKey is a key in a client. Its numbers are slots.
@@ -75,6 +88,7 @@ func (c *simClient) add(_ context.Context, keys []string) error {
 	if c.down {
 		return errClientIsDown
 	}
+	c.rules.imports(keys, c.has)
 	slot := c.sim.slot
 	from := c.firstSlotOfNewKey()
 	syncsFrom := from
@@ -161,6 +175,7 @@ func (c *simClient) remove(_ context.Context, keys []string) error {
 	if c.down {
 		return errClientIsDown
 	}
+	c.rules.deletes(keys)
 	for _, key := range keys {
 		// A key that is imported again loses its duties, but not the record of what it has signed.
 		if c.name == simTeku && c.pod.isGiven(key) {

@@ -201,10 +201,7 @@ func (s *simulation) startPod(clientName string, bad bool) *simPod {
 		disturbed: s.slot,
 		imports:   map[string]int{},
 	}
-	p.client = &simClient{
-		sim: s, pod: p, name: clientName, keys: map[string]*simKey{}, indexKnown: map[string]uint64{},
-		used: map[keySetting]string{}, reported: map[keySetting]string{},
-	}
+	p.client = newSimClient(s, p, clientName, newClientRules(s.failf))
 	cfg := ShareConfig{
 		Pool:          simPool,
 		Node:          strconv.Itoa(s.random.IntN(3)),

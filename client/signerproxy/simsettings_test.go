@@ -38,6 +38,7 @@ func (c *simClient) setSetting(_ context.Context, key string, s setting, value s
 	if c.down {
 		return errClientIsDown
 	}
+	c.rules.posts(key, s, c.uses(key, s) == value && c.reported[keySetting{key, s}] == value)
 	c.used[keySetting{key, s}] = value
 	c.reported[keySetting{key, s}] = value
 	return nil
