@@ -15,7 +15,8 @@ import (
 
 // Front is a proxy for an execution client. It has two hooks, which receive the method names of
 // every request. One runs before the request is forwarded, and the other after the response has
-// arrived. If a hook returns false, the proxy breaks the connection.
+// arrived. If a hook returns false, the proxy breaks the connection. A call that could harm the
+// client's other users fails the test (see rules.go).
 type Front struct {
 	URL    string
 	server *httptest.Server
@@ -43,7 +44,13 @@ func NewFront(t testing.TB, backend *Backend) *Front {
 		if err != nil {
 			panic(http.ErrAbortHandler)
 		}
-		methods := methodsOf(body)
+		calls := callsOf(body)
+		for _, call := range calls {
+			if err := call.check(); err != nil {
+				t.Errorf("invalid request to the execution client: %v", err)
+			}
+		}
+		methods := methodsOf(calls)
 		if before, _ := f.hooks(); before != nil && !before(methods) {
 			panic(http.ErrAbortHandler)
 		}
@@ -139,17 +146,20 @@ func (c Call) rewrite(
 	}
 }
 
-func methodsOf(body []byte) []string {
-	type message struct{ Method string }
-	var batch []message
+func callsOf(body []byte) []Call {
+	var batch []Call
 	if json.Unmarshal(body, &batch) != nil {
-		var single message
+		var single Call
 		_ = json.Unmarshal(body, &single)
-		batch = []message{single}
+		batch = []Call{single}
 	}
-	methods := make([]string, len(batch))
-	for i, m := range batch {
-		methods[i] = m.Method
+	return batch
+}
+
+func methodsOf(calls []Call) []string {
+	methods := make([]string, len(calls))
+	for i, call := range calls {
+		methods[i] = call.Method
 	}
 	return slices.Compact(methods)
 }
