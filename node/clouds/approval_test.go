@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
 )
 
 type tripper func(*http.Request) (*http.Response, error)
@@ -17,12 +19,12 @@ func (f tripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r
 func TestApprovalThatSucceedsAtTheLastAttemptCounts(t *testing.T) {
 	t.Parallel()
 	s := newScene(t)
-	s.registerText(clusterName(0), simulateCluster(t), false)
+	s.registerText(clusterName(0), kubetest.NewSimulated(t).Start(), false)
 	var approvals, creations atomic.Int32
 	s.lead(func(c *Config) {
 		c.wrapTransport = func(next http.RoundTripper) http.RoundTripper {
 			return tripper(func(r *http.Request) (*http.Response, error) {
-				if r.Method == http.MethodPost && r.URL.Path == csrPath {
+				if r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/certificatesigningrequests") {
 					creations.Add(1)
 				}
 				if strings.HasSuffix(r.URL.Path, "/approval") && approvals.Add(1) < maxApprovalAttempts {

@@ -9,12 +9,13 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
+	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
 )
 
 func TestCSRLeadsToAKubeconfigThatWorks(t *testing.T) {
 	t.Parallel()
 	s := newScene(t)
-	s.registerText(clusterName(0), simulateCluster(t), false)
+	s.registerText(clusterName(0), kubetest.NewSimulated(t).Start(), false)
 	testKubeconfigWorks(t, s)
 }
 
