@@ -28,6 +28,13 @@ func (r *clientRules) imports(keys []string, has func(key string) bool) {
 		r.failf("key %.8s is imported although the client has it: Lighthouse rewrites the file of all keys "+
 			"for each import, and Nimbus answers duplicate", keys[i])
 	}
+	r.allowPosts(keys...)
+}
+
+// allowPosts lets the proxy post the settings of the keys once more. Besides an import, there are
+// two reasons to doubt what a client returns: it has registered a key with other values, or the
+// proxy has restarted, and may have stopped between an import and the fee recipient.
+func (r *clientRules) allowPosts(keys ...string) {
 	maps.DeleteFunc(r.posted, func(s keySetting, _ bool) bool { return slices.Contains(keys, s.key) })
 }
 
@@ -38,9 +45,9 @@ func (r *clientRules) deletes(keys []string) {
 	}
 }
 
-// posts checks a setting that the client accepts. unchanged means that the client already uses and
-// returns the value. The first post after an import is always allowed, because Vero can return
-// other values than it uses.
+// posts checks a setting that the client accepts. unchanged means that the client already stores,
+// uses and returns the value. The first post after an import is always allowed, because Vero can
+// return other values than it uses.
 func (r *clientRules) posts(key string, s setting, unchanged bool) {
 	if unchanged && r.posted[keySetting{key, s}] {
 		r.failf("the unchanged %s of key %.8s is posted again: Teku, Lighthouse and Prysm "+

@@ -103,7 +103,7 @@ func (c *memoryClient) setSetting(_ context.Context, key string, s setting, valu
 	if err := c.call("set", key, s); err != nil {
 		return err
 	}
-	c.rules.posts(key, s, c.value(key, s) == value)
+	c.rules.posts(key, s, c.values[keySetting{key, s}] == value && c.value(key, s) == value)
 	c.values[keySetting{key, s}] = value
 	return nil
 }
@@ -162,6 +162,7 @@ func (l *steppedLoader) restartProxy(pool string) {
 	s.current = true
 	if l.keyLoader != nil {
 		s.share = l.share
+		l.client.rules.allowPosts(l.share.Keys...)
 	}
 	l.keyLoader = newKeyLoader(s)
 }

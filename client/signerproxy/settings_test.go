@@ -66,6 +66,7 @@ func TestOnlyARefusedRegistrationWritesTheSettingsAgain(t *testing.T) {
 			l.recordRequest(clientRequest{key: "0xb", kind: attestationType, refused: true})
 			l.recordRequest(clientRequest{key: "0xc", kind: kind, refused: true})
 		}
+		l.client.rules.allowPosts("0xa")
 		require.Equal(t, []string{"set 0xa fee recipient", "set 0xa gas limit", "set 0xa graffiti"}, l.steps(100))
 	}
 }

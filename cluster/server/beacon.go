@@ -47,7 +47,7 @@ func (l *urlList) urls() []string { return strings.Split(string(*l), "\n") }
 
 func (o *options) beaconConfig() (beacon.Config, error) {
 	urls := o.beaconAPI.urls()
-	cfg := beacon.Config{URL: urls[0], Fallbacks: urls[1:], Services: o.beaconNodes}
+	cfg := beacon.Config{URL: urls[0], Fallbacks: urls[1:], Services: o.beaconNodes, HTTP: o.sockets.httpClient()}
 	if o.deposits.network == "" {
 		return cfg, errors.New("--beacon-api needs --network: exits on another network must not retire keys")
 	}

@@ -111,7 +111,7 @@ func (o *callerOptions) addPods(c *access.Config, server *components) (err error
 	if err != nil {
 		return fmt.Errorf("--pods: %w", err)
 	}
-	config, err := kubernetes.Config(o.kubernetes, server.log)
+	config, err := kubernetes.ConfigWithDialer(o.kubernetes, server.sockets.dialInMemory, server.log)
 	if err != nil {
 		return fmt.Errorf("--kubernetes: %w", err)
 	}

@@ -51,6 +51,7 @@ import (
 type components struct {
 	log      *slog.Logger
 	logQueue *logqueue.Queue
+	sockets  sockets
 	listener net.Listener
 	tls      *tls.Config
 	apiURL   string
@@ -134,6 +135,7 @@ type components struct {
 func (o *options) assemble(ctx context.Context, queue *logqueue.Queue) (_ *components, err error) {
 	log := queue.Logger()
 	c := &components{log: log, logQueue: queue, origins: tracing.NewOrigins(), requestLevel: o.observability.level}
+	c.sockets = o.sockets
 	c.initialMembers, err = o.listen.initialMembers(o.node.name)
 	if err != nil {
 		return nil, err
@@ -221,6 +223,7 @@ func (o *options) addServices(
 	c.secrets = clouds.NewSecrets(c.sealer, c.node)
 	c.clouds, err = clouds.New(clouds.Config{
 		Secrets: c.secrets, Logger: c.log, Metrics: c.metrics, Tracer: c.tracing.Tracer(), Origins: c.origins,
+		Dial: c.sockets.dialInMemory,
 	})
 	if err != nil {
 		return fmt.Errorf("logical clouds: %w", err)

@@ -75,8 +75,7 @@ func (o *listenOptions) open(ctx context.Context, c *components) (err error) {
 		c.tls = c.certificates.api.ServerConfig()
 		scheme = "https"
 	}
-	var lc net.ListenConfig
-	c.listener, err = lc.Listen(ctx, "tcp", o.apiAddr)
+	c.listener, err = c.sockets.listen(ctx, o.apiAddr)
 	if err != nil {
 		return fmt.Errorf("--api-addr: %w", err)
 	}
@@ -88,7 +87,7 @@ func (o *listenOptions) open(ctx context.Context, c *components) (err error) {
 		c.link, err = link.ListenTLS(ctx, o.raftAddr, o.raftAdvertise,
 			c.certificates.linkSecurity(c.initialMembers, c.log))
 	} else {
-		c.link, err = link.Listen(ctx, o.raftAddr, o.raftAdvertise)
+		c.link, err = c.sockets.plainLink(ctx, o.raftAddr, o.raftAdvertise)
 	}
 	if err != nil {
 		return fmt.Errorf("--raft-addr: %w", err)

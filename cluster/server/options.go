@@ -19,6 +19,7 @@ import (
 type options struct {
 	// version is the version of the program.
 	version string
+	sockets sockets
 
 	node              nodeOptions
 	listen            listenOptions

@@ -77,7 +77,7 @@ func (o *quarantineOptions) watchPods(c *components, callers *callerOptions, reg
 	if o.witness != validators.WitnessKubernetes {
 		return nil
 	}
-	config, err := kubernetes.Config(callers.kubernetes, c.log)
+	config, err := kubernetes.ConfigWithDialer(callers.kubernetes, c.sockets.dialInMemory, c.log)
 	if err != nil {
 		return fmt.Errorf("--kubernetes: %w", err)
 	}

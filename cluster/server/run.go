@@ -63,7 +63,10 @@ func (c *components) backgroundTasks() []func(context.Context) error {
 		func(ctx context.Context) error { c.overview.Reports.Run(ctx, c.node.Status); return nil },
 		func(ctx context.Context) error { c.freshness.Run(ctx); return nil },
 		func(ctx context.Context) error { c.node.WallClock().Run(ctx); return nil },
-		c.logUnlockedMemory,
+	}
+	// This task waits for a channel of the whole process, which would stop a test's virtual time.
+	if c.sockets.listenInMemory == nil {
+		list = append(list, c.logUnlockedMemory)
 	}
 	for _, source := range c.certificates.sources() {
 		list = append(list, func(ctx context.Context) error { source.Run(ctx); return nil })

@@ -111,8 +111,7 @@ func (o *options) openSigner(ctx context.Context, c *components, keys signer.Key
 		return err
 	}
 	c.openedSigner.Store(c.signer)
-	var lc net.ListenConfig
-	c.signerListener, err = lc.Listen(ctx, "tcp", o.signer.addr)
+	c.signerListener, err = c.sockets.listen(ctx, o.signer.addr)
 	if err != nil {
 		return fmt.Errorf("--signer-addr: %w", err)
 	}

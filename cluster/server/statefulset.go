@@ -55,7 +55,7 @@ func (o *statefulSetOptions) open(c *components, kubernetesFlag string) error {
 	if kubernetesFlag == "" {
 		return nil
 	}
-	config, err := kubernetes.Config(kubernetesFlag, c.log)
+	config, err := kubernetes.ConfigWithDialer(kubernetesFlag, c.sockets.dialInMemory, c.log)
 	if err != nil {
 		return fmt.Errorf("--kubernetes: %w", err)
 	}

@@ -165,7 +165,7 @@ func (c *clusterConnection) authenticateAt(
 	if err != nil {
 		return fmt.Errorf("test login: %w", err)
 	}
-	setClientOptions(config)
+	c.setClientOptions(config)
 	config.Host = address
 	config.Timeout = timeout
 	config.BearerToken = l.token

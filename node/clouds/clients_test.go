@@ -103,7 +103,7 @@ func (s *scene) connection(k int) *clusterConnection {
 	s.t.Helper()
 	text, err := s.secrets.Kubeconfig(s.t.Context(), s.View().KubernetesCluster(provider, clusterName(k)))
 	require.NoError(s.t, err)
-	c, err := connect(text, s.id(), nil)
+	c, err := connect(text, s.id(), &Config{})
 	require.NoError(s.t, err)
 	s.t.Cleanup(c.close)
 	return c

@@ -1,8 +1,10 @@
 package clouds
 
 import (
+	"context"
 	"errors"
 	"log/slog"
+	"net"
 	"net/http"
 	"time"
 
@@ -45,6 +47,8 @@ type Config struct {
 	FailAfter time.Duration
 	// RetryMin and RetryMax bound the backoff after a failure. The defaults are 0.5 and 60 seconds.
 	RetryMin, RetryMax time.Duration
+	// Dial opens the connections to API servers. The default uses TCP.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 	// wrapTransport and dialOptions let tests intercept requests.
 	wrapTransport func(http.RoundTripper) http.RoundTripper

@@ -53,6 +53,8 @@ type clusterConnection struct {
 	lifetime   context.Context
 	cluster    kubeconfig.Cluster
 	catalogs   catalogCache
+	// dial is [Config.Dial].
+	dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 	// userEndpoint is the address in users' kubeconfigs, if that is not the registered one.
 	userEndpoint string
@@ -61,9 +63,7 @@ type clusterConnection struct {
 
 // connect creates the clients for a kubeconfig, without sending a request. The kubeconfig contains
 // secrets, so the caller must clear it when connect returns.
-func connect(
-	canonical []byte, clusterID string, wrap func(http.RoundTripper) http.RoundTripper,
-) (*clusterConnection, error) {
+func connect(canonical []byte, clusterID string, cfg *Config) (*clusterConnection, error) {
 	cluster, err := kubeconfig.Parse(canonical)
 	if err != nil {
 		return nil, reasonErrorf(CodeKubeconfig, "%v", err)
@@ -72,10 +72,10 @@ func connect(
 	if err != nil {
 		return nil, reasonErrorf(CodeKubeconfig, "%v", err)
 	}
-	c := &clusterConnection{cluster: cluster, csrs: newCSRCache(), selector: ownerSelector(clusterID)}
-	setClientOptions(config)
-	if wrap != nil {
-		config.Wrap(wrap)
+	c := &clusterConnection{cluster: cluster, csrs: newCSRCache(), selector: ownerSelector(clusterID), dial: cfg.Dial}
+	c.setClientOptions(config)
+	if cfg.wrapTransport != nil {
+		config.Wrap(cfg.wrapTransport)
 	}
 	c.transport, err = rest.TransportFor(config)
 	if err == nil {
@@ -94,11 +94,14 @@ func ownerSelector(clusterID string) string {
 
 // setClientOptions sets the options that a kubeconfig does not contain. It turns off client-go's
 // rate limit, because the callers limit their concurrent requests themselves.
-func setClientOptions(config *rest.Config) {
+func (c *clusterConnection) setClientOptions(config *rest.Config) {
 	config.QPS = -1
 	config.UserAgent = certificate.FieldManager
 	config.WarningHandler = rest.NoWarnings{}
 	config.Dial = redial.New(net.Dialer{Timeout: dialTimeout, KeepAlive: dialTimeout}).DialContext
+	if c.dial != nil {
+		config.Dial = c.dial
+	}
 	config.ContentType = runtime.ContentTypeProtobuf
 	config.AcceptContentTypes = runtime.ContentTypeProtobuf + "," + runtime.ContentTypeJSON
 }

@@ -125,7 +125,7 @@ func (w *clusterWorker) openConnection(
 		return nil, err
 	}
 	defer clear(kubeconfig)
-	c, err := connect(kubeconfig, w.session.View().Meta().GetClusterId(), w.cfg.wrapTransport)
+	c, err := connect(kubeconfig, w.session.View().Meta().GetClusterId(), w.cfg)
 	if err != nil {
 		return nil, err
 	}

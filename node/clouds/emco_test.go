@@ -146,7 +146,7 @@ func (s *scene) registerWith(parse func([]byte) (kubeconfig.Cluster, error), fil
 func (s *emco) found() *inventory {
 	text, err := os.ReadFile(s.kube[0].AdminKubeconfig)
 	require.NoError(s.t, err)
-	c, err := connect(text, s.id(), nil)
+	c, err := connect(text, s.id(), &Config{})
 	require.NoError(s.t, err)
 	defer c.close()
 	c.selector = certificate.LabelClusterID + "=" + s.id()

@@ -11,7 +11,7 @@ import (
 
 func TestCredentialsFollowNoRedirect(t *testing.T) {
 	t.Parallel()
-	c, err := connect(redirecttest.Kubeconfig(t), "id", nil)
+	c, err := connect(redirecttest.Kubeconfig(t), "id", &Config{})
 	require.NoError(t, err)
 	defer c.close()
 	_, err = c.core.Read(t.Context(), "/version", "application/json")

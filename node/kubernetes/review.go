@@ -58,6 +58,13 @@ const serviceAccountPrefix = "system:serviceaccount:"
 // to the kubeconfig or to any file that the kubeconfig refers to. Only a change of the server
 // address requires a restart.
 func Config(source string, log *slog.Logger) (*rest.Config, error) {
+	return ConfigWithDialer(source, nil, log)
+}
+
+// ConfigWithDialer is like [Config], but connects with dial unless that is nil.
+func ConfigWithDialer(
+	source string, dial func(ctx context.Context, network, address string) (net.Conn, error), log *slog.Logger,
+) (*rest.Config, error) {
 	var first *rest.Config
 	token := new(atomic.Pointer[string])
 	transport, err := reload.NewTransport("--kubernetes", log, func(files *reload.Files) (reload.Transport, error) {
@@ -70,6 +77,9 @@ func Config(source string, log *slog.Logger) (*rest.Config, error) {
 			return nil, errors.New("the server has changed: restart this node")
 		}
 		config.Dial = redial.New(net.Dialer{Timeout: dialTimeout, KeepAlive: dialTimeout}).DialContext
+		if dial != nil {
+			config.Dial = dial
+		}
 		config.Wrap(outside.SameServer)
 		transport, err := rest.TransportFor(config)
 		if err != nil {
