@@ -78,16 +78,15 @@ func stillListens(id, address, old string) error {
 		id, address, old)
 }
 
-// AwaitCopyCheck returns once this node may be started with [node.Node.Start], or the context ends.
-// [Cluster.Run] must be running. It waits only if the node is the only voter: a copy of such a node
-// would lead without any other node, so it must first look for its original.
-func (c *Cluster) AwaitCopyCheck(ctx context.Context) {
+// MayStart returns a channel that is closed once this node may be started with [node.Node.Start].
+// [Cluster.Run] must be running. Only a cluster's single voter has to wait: its copy would lead
+// without any other node, so it starts only if nothing at its recorded address may be its original.
+func (c *Cluster) MayStart() <-chan struct{} {
 	config, _ := c.cfg.Node.Configuration() // It has no members while the node closes.
-	if config.Voters() != 1 {
-		return
+	if config.Voters() == 1 {
+		return c.protocol.copyChecked
 	}
-	select {
-	case <-c.protocol.copyChecked:
-	case <-ctx.Done():
-	}
+	now := make(chan struct{})
+	close(now)
+	return now
 }

@@ -222,8 +222,39 @@ func TestOnlyVoterLooksForItsOriginalBeforeItStarts(t *testing.T) {
 			return address
 		}
 		clone.up()
-		clone.cluster.AwaitCopyCheck(t.Context())
-		require.Len(t, clone.node.Failed(), 1)
+		mayStart := clone.cluster.MayStart()
 		requireStopsAsCopy(t, clone)
+		require.False(t, closesWithin(mayStart, time.Second))
 	})
+}
+
+func TestOnlyVoterWaitsWhileItsOriginalMayRun(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		original := testNodesAt(t, []string{"127.0.35.1"}, "n1")[0]
+		clone := testNodesAt(t, []string{"127.0.36.1"}, "n1")[0]
+		ca := pkitest.NewAuthority(t, "members")
+		configure(t, ca, original)
+		configure(t, ca, clone)
+		bootstrapAll(t, []*testNode{original})
+		original.down()
+		require.NoError(t, os.CopyFS(clone.folder, os.DirFS(original.folder)))
+		original.open()
+		original.link.AnswerTwins("no such node") // An older version does not say who it is.
+		original.start()
+
+		clone.up()
+		require.False(t, closesWithin(clone.cluster.MayStart(), time.Minute))
+		original.down()
+		require.True(t, closesWithin(clone.cluster.MayStart(), time.Minute), "now it looks like a move")
+	})
+}
+
+func closesWithin(c <-chan struct{}, limit time.Duration) bool {
+	select {
+	case <-c:
+		return true
+	case <-time.After(limit):
+		return false
+	}
 }

@@ -35,7 +35,6 @@ func locateMembers(ctx context.Context, p *peerProtocol) error {
 		if member {
 			doubt = check.run(ctx, self)
 		}
-		checked()
 		switch {
 		case errors.Is(doubt, node.ErrOutdatedCopy):
 			return nil // The node has reported its failure.
@@ -43,6 +42,7 @@ func locateMembers(ctx context.Context, p *peerProtocol) error {
 			// A node that may be a copy must not find the other copies.
 			p.recordObstacle(ctx, self, doubt)
 		default:
+			checked()
 			p.locateAll(ctx, config, listed)
 		}
 		if err := sleep.For(ctx, discoveryInterval); err != nil {

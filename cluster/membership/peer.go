@@ -98,7 +98,7 @@ type peerProtocol struct {
 	claimedAddresses sync.Map
 	// moveObstacles maps a member's ID to an error that says why its new address is not used.
 	moveObstacles sync.Map
-	// copyChecked is closed after the first round of the [copyCheck].
+	// copyChecked is closed after the first round of the [copyCheck] that leaves no doubt.
 	copyChecked chan struct{}
 	// listedUnderAlias has the members that also answer at another address, the one in --peers. It
 	// maps the member's ID to its address at that time.

@@ -20,26 +20,15 @@ func (c *components) run(ctx context.Context, o *nodeOptions) error {
 	defer stop()
 	g, background := errgroup.WithContext(background)
 	g.Go(func() error { return c.cluster.Run(background) })
-	c.cluster.AwaitCopyCheck(background)
-	c.node.Start(controllers...)
-	for _, run := range c.backgroundTasks() {
-		g.Go(func() error { return run(background) })
-	}
 	var failure error
 	select {
+	case <-c.cluster.MayStart():
+		c.node.Start(controllers...)
+		for _, run := range c.backgroundTasks() {
+			g.Go(func() error { return run(background) })
+		}
+		failure = c.awaitEnd(ctx, background, o)
 	case <-ctx.Done():
-		drained := time.After(o.drain)
-		transfer, cancel := context.WithTimeout(background, o.shutdown)
-		if err := c.node.StepDown(transfer); err != nil {
-			c.log.Warn("leadership transfer failed", "error", err)
-		}
-		cancel()
-		// Wait for --drain, because load balancers need time to notice that this node is not ready.
-		select {
-		case <-drained:
-		case failure = <-c.node.Failed():
-		case <-background.Done():
-		}
 	case failure = <-c.node.Failed():
 	case <-background.Done():
 	}
@@ -51,6 +40,32 @@ func (c *components) run(ctx context.Context, o *nodeOptions) error {
 		err = errors.Join(firstErr, err)
 	}
 	return errors.Join(failure, err)
+}
+
+// awaitEnd returns once the node has failed, the background tasks have ended, or the context has
+// ended and the node has drained.
+func (c *components) awaitEnd(ctx, background context.Context, o *nodeOptions) error {
+	select {
+	case <-ctx.Done():
+	case failure := <-c.node.Failed():
+		return failure
+	case <-background.Done():
+		return nil
+	}
+	drained := time.After(o.drain)
+	transfer, cancel := context.WithTimeout(background, o.shutdown)
+	if err := c.node.StepDown(transfer); err != nil {
+		c.log.Warn("leadership transfer failed", "error", err)
+	}
+	cancel()
+	// Wait for --drain, because load balancers need time to notice that this node is not ready.
+	select {
+	case <-drained:
+	case failure := <-c.node.Failed():
+		return failure
+	case <-background.Done():
+	}
+	return nil
 }
 
 // backgroundTasks returns the functions that run on every node, whether or not it is the leader.
