@@ -60,6 +60,7 @@ func TestChangesOfMembersEndWithAdvice(t *testing.T) {
 		remove       = "cluster remove n2"
 		afterJoin    = " --peers m1=m1:8300,n1=n1:8300,n2=n2:8300\n"
 		afterRemoval = " --peers m1=m1:8300,n1=n1:8300\n"
+		retire       = "disable its service before you delete its data folder"
 		proxies      = "--signer of every signer-proxy must have the remaining members: m1, n1."
 	)
 	tpms := changingCluster{keys: []wire.SealKey{
@@ -84,10 +85,10 @@ func TestChangesOfMembersEndWithAdvice(t *testing.T) {
 		"join with a new TPM":  {tpms, join, []string{"machine, then run: keysteward seal add tpm:03\n", afterJoin}},
 		"join with a new file": {otherFile, join, []string{"as well, then run: keysteward seal add file:03", afterJoin}},
 		"join, and keys hang":  {changingCluster{}, join, []string{"keysteward seal add", afterJoin}},
-		"remove":               {changingCluster{keys: shared}, remove, []string{proxies, afterRemoval}},
-		"remove a TPM":         {tpms, remove, []string{"keysteward seal remove tpm:02\n", proxies, afterRemoval}},
+		"remove":               {changingCluster{keys: shared}, remove, []string{retire, proxies, afterRemoval}},
+		"remove a TPM":         {tpms, remove, []string{"seal remove tpm:02\n", retire, proxies, afterRemoval}},
 		"remove, and keys hang": {
-			changingCluster{}, remove, []string{"keysteward seal list", proxies, afterRemoval},
+			changingCluster{}, remove, []string{"keysteward seal list", retire, proxies, afterRemoval},
 		},
 		"remove a pod":   {changingCluster{keys: shared, statefulSet: true}, remove, []string{"keep their flags"}},
 		"remove quietly": {tpms, remove + " --quiet", nil},

@@ -149,6 +149,10 @@ func (o *recoverOptions) run(cmd *cobra.Command, log *slog.Logger) error {
 	fmt.Fprintf(out, "\n%s is the only member of cluster %s now, at %s. It continues at term %d, index %d.\n",
 		done.Before.NodeID, done.Before.ClusterID, done.Address, done.Term, done.Index)
 	fmt.Fprintf(out, "The previous data is in %s.\n\n", done.Copy)
+	if done.Before.OutdatedCopy {
+		fmt.Fprintf(out, "This folder was a copy. BEFORE you start it, make sure that the original %s never "+
+			"starts again: both would sign.\n", done.Before.NodeID)
+	}
 	others := false
 	for _, m := range done.Before.Members {
 		if m.ID == done.Before.NodeID {

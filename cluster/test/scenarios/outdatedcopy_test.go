@@ -7,6 +7,7 @@ import (
 	"context"
 	"os"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -59,6 +60,7 @@ func TestCopyIsKilledAfterItsMark(t *testing.T) {
 		out, err := run(slices.Concat([]string{"cluster", "recover", flag}, folder)...)
 		require.NoError(t, err, out)
 		require.Contains(t, out, "outdated copy")
+		require.Equal(t, flag == "--yes", strings.Contains(out, "never starts again: both would sign"), out)
 	}
 	l.startNode(t, copied)
 	require.Equal(t, before.ClusterID, l.awaitVoters(t, 1).ClusterID)

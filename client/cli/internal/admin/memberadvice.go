@@ -107,6 +107,8 @@ func (f *memberFlags) adviseAfterRemoval(
 	adviseOnUnusedTPMs(ctx, cmd, c, id)
 	cluster.Nodes = slices.DeleteFunc(cluster.Nodes, func(n wire.Node) bool { return n.ID == id })
 	if !cluster.StatefulSet {
+		advise(cmd, "To retire the machine of %s, disable its service before you delete its data folder: "+
+			"with an empty folder, it can join again.", id)
 		names := kit.Each(cluster.Nodes, nameOfMember)
 		slices.Sort(names)
 		advise(cmd, "If pods use the remote signer, the --signer of every signer-proxy must have the "+
