@@ -88,7 +88,9 @@ func TestOnlyRunningVotersThatReportHaveBrokenLinks(t *testing.T) {
 		reaches map[string]string
 		want    []BrokenLink
 	}{
-		"a joining member":        {map[string]string{"a": "a,b,c", "b": "b,a,c", "c": "c,a,b", "joining": "joining"}, nil},
+		"a joining member": {
+			map[string]string{"a": "a,b,c", "b": "b,a,c", "c": "c,a,b", "joining": "joining"}, nil,
+		},
 		"a dead member":           {map[string]string{"a": "a,b", "b": "b,a"}, nil},
 		"followers of 0.10.0":     {map[string]string{"a": "a,b,c", "b": "", "c": ""}, nil},
 		"separated followers":     {map[string]string{"a": "a,b,c", "b": "b,a", "c": "c,a"}, both},

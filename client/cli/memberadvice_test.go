@@ -83,7 +83,7 @@ func TestChangesOfMembersEndWithAdvice(t *testing.T) {
 		"join":                 {changingCluster{keys: shared}, join, []string{afterJoin}},
 		"join without waiting": {changingCluster{keys: shared}, join + " --no-wait", []string{afterJoin}},
 		"join with a new TPM":  {tpms, join, []string{"machine, then run: keysteward seal add tpm:03\n", afterJoin}},
-		"join with a new file": {otherFile, join, []string{"as well, then run: keysteward seal add file:03", afterJoin}},
+		"join with a new file": {otherFile, join, []string{"well, then run: keysteward seal add file:03", afterJoin}},
 		"join, and keys hang":  {changingCluster{}, join, []string{"keysteward seal add", afterJoin}},
 		"remove":               {changingCluster{keys: shared}, remove, []string{retire, proxies, afterRemoval}},
 		"remove a TPM":         {tpms, remove, []string{"seal remove tpm:02\n", retire, proxies, afterRemoval}},

@@ -16,8 +16,9 @@ import (
 
 // leastValues has what each chart needs to render.
 var leastValues = map[string]string{
-	"servers":    "{}",
-	"validators": `{pool: main, beaconNode: "http://beacon", feeRecipient: "0x000000000000000000000000000000000000dEaD"}`,
+	"servers": "{}",
+	"validators": `{pool: main, beaconNode: "http://beacon",
+  feeRecipient: "0x000000000000000000000000000000000000dEaD"}`,
 }
 
 // withNull returns the least values of a chart, and null at this path.

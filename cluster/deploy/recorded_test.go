@@ -85,7 +85,7 @@ func TestChartsRenderAsRecorded(t *testing.T) {
 				require.NoError(t, os.WriteFile(file, []byte(record), 0o600))
 			}
 			require.Empty(t, difference(t, readText(t, file), record),
-				"if users should get this change, run: go test -tags integration ./cluster/deploy -run Recorded -update")
+				"if this change is intended, run: go test -tags integration ./cluster/deploy -run Recorded -update")
 		})
 	}
 }

@@ -98,7 +98,7 @@ func TestRollingRestartBreaksNoLinkAndRemovesNobody(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		l, followers := wiredCluster(t, "n1", "n2", "n3", "n4")
-		list := append(followers, l)
+		list := slices.Concat(followers, []*testNode{l})
 		isAlarmed := func() bool {
 			return slices.ContainsFunc(list, func(p *testNode) bool {
 				return p.node != nil && (len(p.node.Status().BrokenLinks) > 0 || p.node.Removed())

@@ -90,14 +90,14 @@ func describeExecution(_ *http.Request, body []byte) (calls []string) {
 		return []string{"not a batch: " + string(body)}
 	}
 	for _, call := range batch {
-		text := call.Method
+		words := []string{call.Method}
 		for _, parameter := range call.Params {
 			word := strings.Trim(string(parameter), `"`)
 			if slices.Contains([]string{"0x0", "latest", "pending", "safe", "finalized"}, word) {
-				text += " " + word
+				words = append(words, word)
 			}
 		}
-		calls = append(calls, text)
+		calls = append(calls, strings.Join(words, " "))
 	}
 	return append(calls, "(HTTP requests with these calls)")
 }

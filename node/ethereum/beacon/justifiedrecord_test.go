@@ -42,7 +42,7 @@ func newRecording(t *testing.T) *recording {
 }
 
 // lead runs the recorder for a number of slots.
-func (r *recording) lead(t *testing.T, state *fsmtest.State, slots time.Duration) {
+func (r *recording) lead(t *testing.T, state *fsmtest.State, slots int) {
 	t.Helper()
 	cfg := Config{
 		URL: "http://first", Fallbacks: []string{"http://second"}, Network: ownNetwork,
@@ -50,7 +50,7 @@ func (r *recording) lead(t *testing.T, state *fsmtest.State, slots time.Duration
 	}
 	recorder, err := NewJustifiedRecorder(cfg, r.genesis.Add(-r.clockAhead), recordedSlot, 32)
 	require.NoError(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), slots*recordedSlot)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Duration(slots)*recordedSlot)
 	defer cancel()
 	require.NoError(t, recorder.Run(ctx, state.Session()))
 }

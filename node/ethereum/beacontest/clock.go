@@ -51,5 +51,5 @@ func (s *State) attestationsDue(slot uint64) time.Time {
 	}
 	length, _ := s.slotLength()
 	start := time.Unix(s.GenesisTime, 0).Add(time.Duration(slot) * length) //nolint:gosec // near the present
-	return start.Add(length * time.Duration(part) / wholeSlot)             //nolint:gosec // small
+	return start.Add(length * time.Duration(part) / wholeSlot)
 }
