@@ -22,11 +22,14 @@ func (l *failureLog) Errorf(format string, args ...any) { fmt.Fprintf(&l.text, f
 func TestHarmfulCallFailsTheTest(t *testing.T) {
 	t.Parallel()
 	failures := &failureLog{TB: t}
-	front := NewFront(failures, NewChain(t).Backend)
+	front := NewFront(failures, nil)
+	front.Hook(func([]string) bool { return false }, nil) // No call needs a chain.
 	failureOf := func(body string) string {
 		failures.text.Reset()
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", strings.NewReader(body))
-		front.server.Config.Handler.ServeHTTP(httptest.NewRecorder(), r)
+		require.PanicsWithValue(t, http.ErrAbortHandler, func() {
+			front.server.Config.Handler.ServeHTTP(httptest.NewRecorder(), r)
+		})
 		return failures.text.String()
 	}
 	for call, want := range map[string]string{
