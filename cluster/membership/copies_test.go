@@ -74,7 +74,7 @@ func requireStopsAsCopy(t *testing.T, p *testNode) {
 // requireUnmarked lets the nodes run for a while, and then stops them.
 func requireUnmarked(t *testing.T, list ...*testNode) {
 	t.Helper()
-	require.Never(t, func() bool {
+	never(t, func() bool {
 		return slices.ContainsFunc(list, func(p *testNode) bool { return len(p.node.Failed()) > 0 })
 	}, 10*time.Second, discoveryInterval)
 	for _, p := range list {
@@ -199,9 +199,9 @@ func TestCopiesThatGetNoAnswerFormNoClusterInARollingRestart(t *testing.T) {
 		}
 		for _, p := range originals {
 			p.down()
-			require.Never(t, hasLeader, 10*time.Second, discoveryInterval)
+			never(t, hasLeader, 10*time.Second, discoveryInterval)
 			startOlderVersion(p)
-			require.Never(t, hasLeader, 10*time.Second, discoveryInterval)
+			never(t, hasLeader, 10*time.Second, discoveryInterval)
 		}
 		requireUnmarked(t, copies...)
 	})

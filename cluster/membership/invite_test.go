@@ -70,7 +70,7 @@ func TestInvitedNodeNeverBootstraps(t *testing.T) {
 					requireWaits(t, p, "a node with --invited only joins an existing cluster")
 				}
 				require.NoError(t, invited.cluster.CheckBootstrap(t.Context()))
-				require.Never(t, func() bool {
+				never(t, func() bool {
 					return slices.ContainsFunc(list, func(p *testNode) bool { return p.node.HasState() })
 				}, 5*time.Second, bootstrapInterval)
 

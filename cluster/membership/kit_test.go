@@ -33,6 +33,14 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	require.Eventually(t, ok, patience, 5*time.Millisecond, what)
 }
 
+// never is like require.Never, whose last check can still run after it has returned.
+func never(t *testing.T, happens func() bool, period, interval time.Duration) {
+	t.Helper()
+	for end := time.Now().Add(period); time.Now().Before(end); <-time.After(interval) {
+		require.False(t, happens())
+	}
+}
+
 // testNode is a name, address and folder with which nodes can be started and stopped.
 type testNode struct {
 	t               *testing.T

@@ -88,6 +88,6 @@ func TestMemberUnderAnotherSpellingKeepsPeersValid(t *testing.T) {
 		east.down()
 		east.peers = []string{east.peers[0], "west=" + rafttest.Address()}
 		east.up()
-		require.Never(t, func() bool { return east.cluster.PeersCheck().OK }, 4*discoveryInterval, discoveryInterval)
+		never(t, func() bool { return east.cluster.PeersCheck().OK }, 4*discoveryInterval, discoveryInterval)
 	})
 }

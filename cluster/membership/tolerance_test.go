@@ -106,9 +106,9 @@ func TestRollingRestartBreaksNoLinkAndRemovesNobody(t *testing.T) {
 		}
 		for _, p := range list {
 			p.down()
-			require.Never(t, isAlarmed, 2*node.LinkGrace, 50*time.Millisecond)
+			never(t, isAlarmed, 2*node.LinkGrace, 50*time.Millisecond)
 			p.up()
-			require.Never(t, isAlarmed, 2*node.LinkGrace, 50*time.Millisecond)
+			never(t, isAlarmed, 2*node.LinkGrace, 50*time.Millisecond)
 		}
 	})
 }
@@ -143,12 +143,12 @@ func TestOnlyARemovedNodeIsTakenForRemoved(t *testing.T) {
 
 		absent := followers[1]
 		absent.separate(true, l, followers[2], followers[3])
-		require.Never(t, absent.node.Removed, 3*noLeaderDelay, 50*time.Millisecond, "it is only cut off")
+		never(t, absent.node.Removed, 3*noLeaderDelay, 50*time.Millisecond) // It is only cut off.
 		require.NoError(t, l.cluster.Remove(t.Context(), alice(), absent.node.ID(), false))
 		absent.down()
 		absent.separate(false, l, followers[2], followers[3])
 		// Meanwhile, the leader gives up sending the entry.
-		require.Never(t, l.node.Removed, time.Minute, time.Second)
+		never(t, l.node.Removed, time.Minute, time.Second)
 		absent.up()
 		eventually(t, "the leader has told it", absent.node.Removed)
 		require.Len(t, absent.voters(), 4, "it has missed the entry")
