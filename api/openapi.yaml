@@ -6337,6 +6337,7 @@ components:
         since: {type: string, format: date-time, description: "When this state began. Absent if the answering node does not know that."}
         reason: {type: string, description: "One or two sentences that explain the state, such as who paused it and why."}
         items: {type: array, items: {$ref: "#/components/schemas/AttentionItem"}, description: "The items that concern it."}
+        missingKeys: {type: array, items: {type: string}, description: "The first three public keys of a pod or pool that miss their attestations."}
     ObjectKind:
       type: string
       enum: [pool, pod, key]
@@ -6351,7 +6352,7 @@ components:
         pool: {type: string, description: "Of a pod or key. Absent for the pool `default`."}
         shared: {type: boolean, description: "It is a shared pool, or belongs to one."}
         keys: {type: integer, description: The number of its keys.}
-        lastSigned: {type: string, format: date-time, description: "The start of the slot or epoch of the latest signature for it. Absent if none is known."}
+        lastSigned: {type: string, format: date-time, description: "When its latest attestation was signed. For an old one, this can be the start of its epoch. Absent if it is not known."}
         health: {$ref: "#/components/schemas/Health"}
     HealthList:
       type: object
@@ -6367,8 +6368,8 @@ components:
 
         | state | meaning |
         | --- | --- |
-        | `done` | every key that had to attest did |
-        | `partly` | some did |
+        | `done` | the keys that had to attest did, apart from normal losses: a minority of at most one key and 2 % |
+        | `partly` | fewer did |
         | `missed` | none did |
         | `paused` | none did, and they were paused |
         | `running` | the epoch can still get its votes |
@@ -6388,6 +6389,16 @@ components:
         expected: {type: integer, description: Keys that are known to have had to attest.}
         blocks: {type: integer, description: Blocks that were signed or reached the chain.}
         lostBlocks: {type: integer, description: Blocks that the chain lacks.}
+        forgotten: {type: boolean, description: "The state is `unknown` because the answering node has started or restarted since."}
+    ValidatorCounts:
+      type: object
+      additionalProperties: false
+      description: "Sums up the newest finished cell of all rows of the grid that the caller sees, including omitted rows."
+      properties:
+        attested: {type: integer, description: Validators that attested.}
+        expected: {type: integer, description: Validators that are known to have had to attest.}
+        unknown: {type: integer, description: "Other validators in pods, apart from those that are known to have no duties."}
+        concern: {type: string, description: "A headline if the caller's pods or shared pools are failing, degraded or paused. A single lost attestation causes none."}
     EpochRow:
       type: object
       additionalProperties: false
@@ -6420,7 +6431,7 @@ components:
       additionalProperties: false
       required: [items, total]
       properties:
-        items: {type: array, items: {$ref: "#/components/schemas/AttentionItem"}, description: "Critical ones first, then the oldest. At most 20 of each code."}
+        items: {type: array, items: {$ref: "#/components/schemas/AttentionItem"}, description: "Critical ones first, then those about lost duties, then the oldest. At most 20 of each code."}
         total: {type: integer, description: "Number of items, including omitted ones."}
     AttentionItem:
       type: object
@@ -6433,7 +6444,9 @@ components:
         area: {$ref: "#/components/schemas/Area"}
         title: {type: string, description: "A few words."}
         text: {type: string, description: "What is wrong and what it means."}
-        since: {type: string, format: date-time, description: "From the state if it has the time, else when the answering node first saw it."}
+        since: {type: string, format: date-time, description: "When the problem began, unless `sinceUnknown` is set."}
+        sinceUnknown: {type: boolean, description: "The problem may be much older than `since`, which is only when the answering node first saw it."}
+        keys: {type: array, items: {type: string}, description: "The first three public keys that miss their attestations."}
         object: {type: string, description: "NAMESPACE/POD, PROJECT/CLOUD, PROVIDER/CLUSTER, a node ID or an account; absent for the whole cluster."}
         action: {type: string, description: "What to do."}
         command: {type: string, description: "A shell command for the action."}
@@ -6452,6 +6465,7 @@ components:
         attention: {$ref: "#/components/schemas/Attention"}
         notes: {type: array, items: {type: string}, description: "Sentences on settings that can cost fees, and on what is not checked. They raise no alert."}
         grid: {$ref: "#/components/schemas/EpochGrid"}
+        validators: {$ref: "#/components/schemas/ValidatorCounts"}
         keys: {$ref: "#/components/schemas/KeyFigures"}
         deposits: {$ref: "#/components/schemas/DepositFigures"}
         money: {$ref: "#/components/schemas/Money"}

@@ -1,10 +1,5 @@
 package wire
 
-import (
-	"fmt"
-	"slices"
-)
-
 // Label returns the word that people see for the state. For a state that only a newer server knows,
 // it returns "Not known".
 func (s HealthState) Label() string {
@@ -44,25 +39,4 @@ func (s HealthState) Rank() int {
 	default:
 		return 3
 	}
-}
-
-// Concern returns the one-line verdict that the web page and the CLI show, or "" if everything is
-// healthy. An attention item appears only after a fault has lasted a while, so Concern also checks
-// the members and the rows of the epoch grid directly.
-func (o Overview) Concern() string {
-	isUnready := func(m MemberFigures) bool { return m.State != MemberStateLeader && m.State != MemberStateInSync }
-	missesDuties := func(r EpochRow) bool { return r.Object.Health.State.Rank() <= HealthStateDegraded.Rank() }
-	switch {
-	case o.Outage != "":
-		return o.Outage
-	case o.Attention.Total == 1:
-		return "1 thing needs attention"
-	case o.Attention.Total > 1:
-		return fmt.Sprintf("%d things need attention", o.Attention.Total)
-	case o.Cluster.Leader == "" || slices.ContainsFunc(o.Cluster.Members, isUnready):
-		return "Not all nodes are ready"
-	case slices.ContainsFunc(o.Grid.Rows, missesDuties):
-		return "Not all validators work"
-	}
-	return ""
 }

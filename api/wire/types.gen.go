@@ -1903,7 +1903,7 @@ type Attempt struct {
 
 // Attention defines model for Attention.
 type Attention struct {
-	// Items Critical ones first, then the oldest. At most 20 of each code.
+	// Items Critical ones first, then those about lost duties, then the oldest. At most 20 of each code.
 	Items []AttentionItem `json:"items"`
 
 	// Total Number of items, including omitted ones.
@@ -1922,12 +1922,18 @@ type AttentionItem struct {
 	// Command A shell command for the action.
 	Command string `json:"command,omitempty,omitzero"`
 
+	// Keys The first three public keys that miss their attestations.
+	Keys []string `json:"keys,omitempty,omitzero"`
+
 	// Object NAMESPACE/POD, PROJECT/CLOUD, PROVIDER/CLUSTER, a node ID or an account; absent for the whole cluster.
 	Object   string   `json:"object,omitempty,omitzero"`
 	Severity Severity `json:"severity"`
 
-	// Since From the state if it has the time, else when the answering node first saw it.
+	// Since When the problem began, unless `sinceUnknown` is set.
 	Since time.Time `json:"since"`
+
+	// SinceUnknown The problem may be much older than `since`, which is only when the answering node first saw it.
+	SinceUnknown bool `json:"sinceUnknown,omitempty,omitzero"`
 
 	// Text What is wrong and what it means.
 	Text string `json:"text"`
@@ -2853,6 +2859,9 @@ type EpochCell struct {
 	// Expected Keys that are known to have had to attest.
 	Expected int `json:"expected,omitempty,omitzero"`
 
+	// Forgotten The state is `unknown` because the answering node has started or restarted since.
+	Forgotten bool `json:"forgotten,omitempty,omitzero"`
+
 	// LostBlocks Blocks that the chain lacks.
 	LostBlocks int `json:"lostBlocks,omitempty,omitzero"`
 
@@ -2863,8 +2872,8 @@ type EpochCell struct {
 	//
 	// | state | meaning |
 	// | --- | --- |
-	// | `done` | every key that had to attest did |
-	// | `partly` | some did |
+	// | `done` | the keys that had to attest did, apart from normal losses: a minority of at most one key and 2 % |
+	// | `partly` | fewer did |
 	// | `missed` | none did |
 	// | `paused` | none did, and they were paused |
 	// | `running` | the epoch can still get its votes |
@@ -2912,8 +2921,8 @@ type EpochSource string
 //
 // | state | meaning |
 // | --- | --- |
-// | `done` | every key that had to attest did |
-// | `partly` | some did |
+// | `done` | the keys that had to attest did, apart from normal losses: a minority of at most one key and 2 % |
+// | `partly` | fewer did |
 // | `missed` | none did |
 // | `paused` | none did, and they were paused |
 // | `running` | the epoch can still get its votes |
@@ -3093,6 +3102,9 @@ type GroupVersionKind struct {
 type Health struct {
 	// Items The items that concern it.
 	Items []AttentionItem `json:"items,omitempty,omitzero"`
+
+	// MissingKeys The first three public keys of a pod or pool that miss their attestations.
+	MissingKeys []string `json:"missingKeys,omitempty,omitzero"`
 
 	// Reason One or two sentences that explain the state, such as who paused it and why.
 	Reason string `json:"reason"`
@@ -3840,7 +3852,7 @@ type ObjectHealth struct {
 	Keys int        `json:"keys"`
 	Kind ObjectKind `json:"kind"`
 
-	// LastSigned The start of the slot or epoch of the latest signature for it. Absent if none is known.
+	// LastSigned When its latest attestation was signed. For an old one, this can be the start of its epoch. Absent if it is not known.
 	LastSigned time.Time `json:"lastSigned,omitempty,omitzero"`
 
 	// Name The name of a pool or pod, or a public key.
@@ -3934,6 +3946,9 @@ type Overview struct {
 
 	// Unused The products that the cluster does not use. Absent if it uses both, and before version 0.9.0.
 	Unused Unused `json:"unused,omitempty,omitzero"`
+
+	// Validators Sums up the newest finished cell of all rows of the grid that the caller sees, including omitted rows.
+	Validators ValidatorCounts `json:"validators,omitempty,omitzero"`
 }
 
 // OwnCloud defines model for OwnCloud.
@@ -5333,6 +5348,21 @@ type UserPermissionSpec struct {
 	// Users Users of the cloud who get it. Without `users` and `groups`, all users and groups do.
 	Users []string `json:"users,omitempty,omitzero"`
 	Verbs []string `json:"verbs"`
+}
+
+// ValidatorCounts Sums up the newest finished cell of all rows of the grid that the caller sees, including omitted rows.
+type ValidatorCounts struct {
+	// Attested Validators that attested.
+	Attested int `json:"attested,omitempty,omitzero"`
+
+	// Concern A headline if the caller's pods or shared pools are failing, degraded or paused. A single lost attestation causes none.
+	Concern string `json:"concern,omitempty,omitzero"`
+
+	// Expected Validators that are known to have had to attest.
+	Expected int `json:"expected,omitempty,omitzero"`
+
+	// Unknown Other validators in pods, apart from those that are known to have no duties.
+	Unknown int `json:"unknown,omitempty,omitzero"`
 }
 
 // WaitReason Why the cluster waits or failed.
