@@ -46,7 +46,7 @@ jobs:
             ~/go/pkg/mod
           key: tools-${{ matrix.job }}-${{ hashFiles('go.mod', 'scripts/tools/**', 'cluster/test/upgrade/cluster_test.go') }}
           restore-keys: tools-${{ matrix.job }}-
-      - name: Get micromamba, with which the tests install Traefik
+      - name: Get micromamba, with which the tests install Traefik and Vault
         if: matrix.job == 'integration'
         uses: mamba-org/setup-micromamba@v3
         with:
