@@ -251,6 +251,7 @@ paths:
         - &pageNs {name: ns, in: query, schema: {type: string}, description: "Namespace."}
         - *pool
         - &pageState {name: state, in: query, schema: {type: string}, description: "State. For the web page only."}
+        - &pageHealth {name: health, in: query, schema: {type: string}, description: "Health of the listed pods or keys. For the web page only."}
         - &pageBy {name: by, in: query, schema: {type: string}, description: "`key` lists keys instead of pods. For the web page only."}
         - &pageArea {name: area, in: query, schema: {type: string}, description: "Area of events. For the web page only."}
         - &pageOpen {name: open, in: query, schema: {type: string}, description: "Pods whose keys are shown. For the web page only."}
@@ -3828,7 +3829,7 @@ paths:
       tags: [page]
       summary: Show a view of the web page
       description: "Roles: admin, operator, viewer."
-      parameters: [{name: view, in: path, required: true, schema: {type: string}}, *pageQ, *pageNs, *pool, *pageState, *pageBy, *pageArea, *pageOpen, *pageAfter, *pageDone]
+      parameters: [{name: view, in: path, required: true, schema: {type: string}}, *pageQ, *pageNs, *pool, *pageState, *pageHealth, *pageBy, *pageArea, *pageOpen, *pageAfter, *pageDone]
       responses: &pageResponses
         "200":
           description: HTML for people. Its structure can change with any version.

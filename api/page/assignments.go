@@ -91,7 +91,11 @@ func (v *viewRequest) keyTable(s *search, visible []listedPod, named []*fsmpb.Ke
 	if err != nil {
 		return table, problem.BadField("after", "expected hex digits")
 	}
+	wanted := v.wantedHealth()
 	for k := range s.keys(visible, named, from) {
+		if wanted != "" && v.cfg.Overview.HealthOfKey(v.call.Caller, v.state, k).State != wanted {
+			continue
+		}
 		if len(table.Rows) == pageRows {
 			table.Next = hex.EncodeToString(k.GetPubkey())
 			break
@@ -121,6 +125,10 @@ func totalsByNamespace(pods []listedPod) map[string]*namespaceTotals {
 }
 
 func (v *viewRequest) listPods(list *assignmentList, s *search, pods []listedPod) {
+	health := v.healthOf(overview.Filter{Namespace: s.namespace})
+	if wanted := v.wantedHealth(); wanted != "" {
+		pods = slices.DeleteFunc(pods, func(p listedPod) bool { return health[p.FullName()].State != wanted })
+	}
 	list.Matches = len(pods)
 	groups := totalsByNamespace(pods)
 	namespace, name, _ := strings.Cut(v.Param("after"), "/")
@@ -137,7 +145,6 @@ func (v *viewRequest) listPods(list *assignmentList, s *search, pods []listedPod
 		keys += len(p.holding.Keys)
 	}
 	open := v.openPods(s, pods, keys)
-	health := v.healthOf(overview.Filter{Namespace: s.namespace})
 	for _, p := range pods {
 		row := v.podRow(s, p, slices.Contains(open, p.FullName()))
 		row.Health = health[row.FullName]

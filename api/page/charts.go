@@ -29,8 +29,7 @@ func missedChart(times, missed []float64) (string, error) {
 func (v *viewRequest) HasDuties() bool {
 	day := v.ChainDuties.Day
 	counted := v.Duties.Signed+v.Duties.Missed > 0 || day.Attested+day.MissedAttestations > 0
-	ofChain := len(v.Confirmations)+len(v.Chain.ScheduledForks) > 0 || v.Chain.NotFinalizing
-	return counted || ofChain || v.Duties.SilentKeys > 0
+	return counted || v.Duties.SilentKeys > 0
 }
 
 func (v *viewRequest) DutyChart() (string, error) {

@@ -3,6 +3,7 @@ package page
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"net/url"
 	"strconv"
 	"strings"
@@ -27,6 +28,8 @@ const (
 // pool or key, and one cell for each recent epoch.
 type grid struct {
 	Rows []gridRow
+	// Blank has the rows of which no epoch is known. They have no cells, and share one line.
+	Blank []gridRow
 	// Wide and Narrow are the row of leaders with the time axis, for wide and for narrow screens.
 	Wide, Narrow timeline
 	// Leader is the latest leader's name, and LeaderSummary the row's text for screen readers.
@@ -41,6 +44,7 @@ type gridRow struct {
 	wire.ObjectHealth
 
 	Label, Link, Source, Summary string
+	Percentage                   string
 	Cells                        []gridCell
 }
 
@@ -55,15 +59,22 @@ var (
 )
 
 // newGrid returns nil for a grid without cells.
-func newGrid(g wire.EpochGrid) *grid {
-	if len(g.Rows) == 0 || len(g.Rows[0].Cells) == 0 {
+func newGrid(whole wire.EpochGrid) *grid {
+	if len(whole.Rows) == 0 || len(whole.Rows[0].Cells) == 0 {
 		return nil
 	}
-	epochs := len(g.Rows[0].Cells)
-	drawn := &grid{
-		Wide: newTimeline(g, epochs), Narrow: newTimeline(g, min(epochs, phoneEpochs)),
-		LeaderSummary: leaderSummary(g.Leaders), More: max(0, g.TotalRows-len(g.Rows)), MoreLink: epochsPath,
+	drawn := &grid{More: max(0, whole.TotalRows-len(whole.Rows)), MoreLink: epochsPath}
+	g, blank := whole.Condensed()
+	for _, o := range blank {
+		drawn.Blank = append(drawn.Blank, gridRowOf(wire.EpochRow{Object: o}, nil))
 	}
+	if len(g.Rows) == 0 {
+		return drawn
+	}
+	epochs := len(g.Rows[0].Cells)
+	drawn.Wide = newTimeline(g, epochs)
+	drawn.Narrow = newTimeline(g, min(epochs, phoneEpochs))
+	drawn.LeaderSummary = leaderSummary(g.Leaders)
 	for _, l := range g.Leaders {
 		drawn.Leader = l.Name
 	}
@@ -87,7 +98,10 @@ func clockTime(t time.Time) string { return t.UTC().Format("15:04:05 MST") }
 
 func gridRowOf(r wire.EpochRow, times []string) gridRow {
 	name := objectName(r.Object)
-	row := gridRow{ObjectHealth: r.Object, Label: name, Source: sourceLabels[r.Source], Summary: r.Summary}
+	row := gridRow{
+		ObjectHealth: r.Object, Label: name, Summary: r.Summary,
+		Percentage: r.Percentage(), Source: sourceLabels[r.Source],
+	}
 	switch r.Object.Kind {
 	case wire.ObjectKindPool:
 		row.Label = "Pool " + name
@@ -104,7 +118,7 @@ func gridRowOf(r wire.EpochRow, times []string) gridRow {
 }
 
 func cellClass(c wire.EpochCell) string {
-	class := "is-" + string(c.State)
+	class := "is-" + string(c.State) + fillClass(c)
 	switch {
 	case c.LostBlocks > 0:
 		return class + " lost"
@@ -113,6 +127,18 @@ func cellClass(c wire.EpochCell) string {
 	default:
 		return class
 	}
+}
+
+// fillClass returns the class that fills a cell to so many tenths, or "" if the cell is full or has
+// no filling. A cell that is partly done looks neither empty nor full.
+func fillClass(c wire.EpochCell) string {
+	const full = 10
+	tenths := int(math.Round(full * float64(c.Attested) / float64(max(1, c.Expected))))
+	hasNormalLosses := c.State == wire.EpochStateDone && c.Attested < c.Expected && tenths < full
+	if c.State != wire.EpochStatePartly && !hasNormalLosses {
+		return ""
+	}
+	return " fill-" + strconv.Itoa(min(max(tenths, 1), full-1))
 }
 
 func cellText(c wire.EpochCell) string {

@@ -1,6 +1,7 @@
 package page
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -45,6 +46,35 @@ func TestLeadersLineUpWithTheCellsAtBothWidths(t *testing.T) {
 	}, drawn.Narrow.Terms)
 }
 
+func TestCellsAreFilledInProportion(t *testing.T) {
+	t.Parallel()
+	for want, cell := range map[string]wire.EpochCell{
+		"is-done":          {State: wire.EpochStateDone, Attested: 199, Expected: 200},
+		"is-done fill-9":   {State: wire.EpochStateDone, Attested: 7, Expected: 8},
+		"is-partly fill-9": {State: wire.EpochStatePartly, Attested: 9_700, Expected: 10_000},
+		"is-partly fill-5": {State: wire.EpochStatePartly, Attested: 100, Expected: 200},
+		"is-partly fill-1": {State: wire.EpochStatePartly, Attested: 1, Expected: 200},
+		"is-missed":        {State: wire.EpochStateMissed, Expected: 200},
+		"is-running":       {State: wire.EpochStateRunning, Attested: 100, Expected: 200},
+	} {
+		require.Equal(t, want, cellClass(cell))
+	}
+}
+
+func TestGridBeginsWithWhatIsKnownAndFoldsTheRest(t *testing.T) {
+	t.Parallel()
+	g := exampleGrid(wire.EpochCell{State: wire.EpochStateDone}, wire.EpochCell{State: wire.EpochStateRunning})
+	unknown := slices.Repeat([]wire.EpochCell{{State: wire.EpochStateUnknown}}, 64)
+	copy(g.Rows[0].Cells[:62], unknown)
+	g.Rows = append(g.Rows, wire.EpochRow{Cells: unknown}, wire.EpochRow{Cells: unknown})
+	var page strings.Builder
+	require.NoError(t, templates().ExecuteTemplate(&page, "grid", newGrid(g)))
+	require.Equal(t, 2, strings.Count(page.String(), `title="Epoch `))
+	require.Contains(t, page.String(), `title="Epoch 1,062, 11:02:00 UTC: done"`)
+	require.Contains(t, page.String(), "No epoch is known of 2 other rows")
+	require.NotContains(t, page.String(), "more row")
+}
+
 func TestGridSaysInWordsWhatItDraws(t *testing.T) {
 	t.Parallel()
 	partly := wire.EpochCell{
@@ -53,10 +83,10 @@ func TestGridSaysInWordsWhatItDraws(t *testing.T) {
 	var page strings.Builder
 	require.NoError(t, templates().ExecuteTemplate(&page, "grid", newGrid(exampleGrid(partly))))
 	for _, text := range []string{
-		`class="is-partly lost" title="Epoch 1,063, 11:03:00 UTC: ` +
+		`class="is-partly fill-8 lost" title="Epoch 1,063, 11:03:00 UTC: ` +
 			`partly done, 3 of 4 attestations on chain, 2 blocks, 1 lost block"`,
 		`title="Epoch 1,000, 10:00:00 UTC: not known"`, `aria-label="A sentence."`, `>Not known</span>`,
-		"“On chain” rows", `<a href="/ui/epochs">2 more rows</a>`,
+		"<strong>75 %</strong> on chain", "“On chain” counts", `<a href="/ui/epochs">2 more rows</a>`,
 	} {
 		require.Contains(t, page.String(), text)
 	}

@@ -1,6 +1,9 @@
 package page
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/format"
@@ -17,6 +20,22 @@ func healthStatus(state wire.HealthState) statusLabel {
 		shape = "unknown"
 	}
 	return statusLabel{shape, state.Label()}
+}
+
+// HealthStates returns the choices of the filter by health, the worst first.
+func (*viewRequest) HealthStates() []wire.HealthState {
+	states := append(slices.Collect(maps.Keys(healthShapes)), wire.HealthStateUnknown)
+	slices.SortFunc(states, func(a, b wire.HealthState) int { return a.Rank() - b.Rank() })
+	return states
+}
+
+// wantedHealth returns the state that lists are filtered by, or "". A visitor without sign-in has
+// no such filter, because problems are not public.
+func (v *viewRequest) wantedHealth() wire.HealthState {
+	if !v.SignedIn() {
+		return ""
+	}
+	return wire.HealthState(v.Param("health"))
 }
 
 // healthIndex has the health of pods by NAMESPACE/NAME, and of pools by their name, which has no

@@ -54,7 +54,7 @@ const homePath = "/ui/overview"
 // maxParameter limits each query parameter of a view, in bytes.
 const maxParameter = 8192
 
-var viewParameters = []string{"q", "by", "ns", "pool", "state", "area", "open", "after", "done"}
+var viewParameters = []string{"q", "by", "ns", "pool", "state", "health", "area", "open", "after", "done"}
 
 // Routes returns the routes of the web page, and the route /assignments, which also serves text and
 // JSON.

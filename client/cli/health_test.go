@@ -31,15 +31,15 @@ func podHealth(name string, state wire.HealthState) wire.ObjectHealth {
 func cellsOf(marks string) (cells []wire.EpochCell) {
 	for _, mark := range marks {
 		cells = append(cells, map[rune]wire.EpochCell{
-			'#': {State: wire.EpochStateDone},
-			'+': {State: wire.EpochStatePartly},
-			'_': {State: wire.EpochStateMissed},
+			'#': {State: wire.EpochStateDone, Attested: 200, Expected: 200},
+			'+': {State: wire.EpochStatePartly, Attested: 10, Expected: 200},
+			'_': {State: wire.EpochStateMissed, Expected: 200},
 			'=': {State: wire.EpochStatePaused},
 			'>': {State: wire.EpochStateRunning},
 			'?': {State: "of-a-later-release"},
-			'B': {State: wire.EpochStateDone, Blocks: 1},
+			'B': {State: wire.EpochStateDone, Attested: 199, Expected: 200, Blocks: 1},
 			'!': {State: wire.EpochStateDone, Blocks: 1, LostBlocks: 1},
-			'b': {State: wire.EpochStatePartly, Blocks: 1},
+			'b': {State: wire.EpochStatePartly, Attested: 150, Expected: 200, Blocks: 1},
 		}[mark])
 	}
 	return cells
@@ -161,6 +161,37 @@ func TestGetPodsHasARowForEachPodInATerminal(t *testing.T) {
 	sh.rejects(t, "get pod typo", ExitFailure, `pod "typo" not found`)
 }
 
+func TestGetPodsFiltersByHealth(t *testing.T) {
+	t.Parallel()
+	cluster := clusterWithKeys(t)
+	sh := withHealth(cluster,
+		podHealth("validator-0", wire.HealthStateWorking), podHealth("validator-1", wire.HealthStateFailing))
+	for _, sh.columns = range []int{0, 200} {
+		listed := sh.prints(t, "get pods --health failing")
+		require.Contains(t, listed, "validator-1")
+		require.NotContains(t, listed, "validator-0")
+		sh.rejects(t, "get pods --health ill", ExitUsage, "choose one of failing")
+	}
+	cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
+		return r.URL.Path == "/v1/health" && refuse(http.StatusForbidden, "forbidden", "not for you")(node, w, r)
+	}
+	for _, sh.columns = range []int{0, 200} {
+		sh.rejects(t, "get pods --health failing", ExitFailure, "not for you")
+	}
+}
+
+func TestStatusBeginsTheGridWithWhatIsKnown(t *testing.T) {
+	t.Parallel()
+	grid := sampleGrid()
+	for i := range grid.Rows {
+		grid.Rows[i].Cells = slices.Repeat([]wire.EpochCell{{State: wire.EpochStateUnknown}}, 64)
+	}
+	copy(grid.Rows[0].Cells[60:], cellsOf("#__>"))
+	printed := at(withOverviews(t, wire.Overview{Grid: grid})).prints(t, "status")
+	require.Regexp(t, `\nval-0 +#__>  33.3 %  2 keys  Failing\nval-1\* +\?{4} +2 keys  Paused\n`, printed)
+	require.Contains(t, printed, "\nNo epoch is known of pool main.\n")
+}
+
 func TestDescriptionsShowTheServersHealth(t *testing.T) {
 	t.Parallel()
 	cluster := clusterWithKeys(t)
@@ -192,7 +223,9 @@ func TestDescriptionsShowTheServersHealth(t *testing.T) {
 			sh.prints(t, "describe "+object), object)
 	}
 	described := sh.prints(t, "describe pod validator-0")
-	require.True(t, strings.HasPrefix(described, sh.prints(t, "assignments validator-0")), described)
+	health, _, hasKeys := strings.Cut(described, sh.prints(t, "assignments validator-0"))
+	require.True(t, hasKeys, described)
+	require.Contains(t, health, "Failing since", "the health comes before the keys")
 	require.Contains(t, described, "validator-0 began to attest")
 	sh.rejects(t, "describe pod typo", ExitFailure, `pod "typo" not found`)
 }
@@ -253,7 +286,9 @@ func TestDescriptionsSurviveTheirAdvice(t *testing.T) {
 					"get pods":              "keystores",
 				} {
 					began := time.Now()
-					require.Regexp(t, `(?s)`+want+`.*Not known.*`+wantText, sh.prints(t, line), line)
+					printed := sh.prints(t, line)
+					require.Contains(t, printed, want, line)
+					require.Regexp(t, `(?s)Not known.*`+wantText, printed, line)
 					require.Less(t, time.Since(began), 6*time.Second, line)
 				}
 			})

@@ -3,6 +3,7 @@ package keys
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -18,6 +19,7 @@ type podListing struct {
 
 	app         *kit.App
 	consistency string
+	health      string
 }
 
 func AssignmentsCommand(a *kit.App) *cobra.Command {
@@ -40,6 +42,9 @@ func (l *podListing) read(ctx context.Context, c *client.Client) (wire.Assignmen
 	if !wire.Consistency(l.consistency).Valid() {
 		return wire.Assignments{}, kit.Usagef("--consistency %q: choose one of stale, linearizable", l.consistency)
 	}
+	if l.health != "" && !slices.Contains(healthStates, l.health) {
+		return wire.Assignments{}, kit.Usagef("--health %q: choose one of %s", l.health, strings.Join(healthStates, ", "))
+	}
 	return c.Pool(l.OnlyPool).Assignments(ctx, wire.Consistency(l.consistency))
 }
 
@@ -58,7 +63,10 @@ func (l *podListing) assignments(ctx context.Context, cmd *cobra.Command, c *cli
 	if err != nil {
 		return err
 	}
-	list.Assignments = l.filtered(list.Assignments)
+	list.Assignments, err = l.withWantedHealth(ctx, c, l.filtered(list.Assignments))
+	if err != nil {
+		return err
+	}
 	return l.Print(cmd.OutOrStdout(), list, func(g *kit.Grid) {
 		assignmentsTable(g, list)
 		if len(args) > 0 {

@@ -91,10 +91,8 @@ func fetchHealthSummary(ctx context.Context, c *client.Client, f client.HealthFi
 	return healthSummary{health: fetchHealth(ctx, c, f), grid: fetchOptional(ctx, grid)}
 }
 
-// print prints the health and the epoch grid. It first flushes the preceding table, so that a slow
-// answer does not delay that table.
+// print prints the health and the epoch grid.
 func (s healthSummary) print(g *kit.Grid, canvas kit.Canvas, kind wire.ObjectKind) {
-	g.Note("")
 	objects, healthErr := s.health()
 	i := slices.IndexFunc(objects, func(o wire.ObjectHealth) bool { return o.Kind == kind })
 	switch {

@@ -139,6 +139,7 @@ func (l *describeCommand) key(ctx context.Context, cmd *cobra.Command, c *client
 		}
 		health := fetchHealthSummary(ctx, c, client.HealthFilter{Key: key.Pubkey})
 		printEvents := fetchKeyEvents(ctx, c, pubkey, key)
+		g.Note("")
 		health.print(g, l.app.CanvasOf(cmd.OutOrStdout()), wire.ObjectKindKey)
 		g.Note("")
 		printEvents(g)

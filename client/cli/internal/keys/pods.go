@@ -3,6 +3,7 @@ package keys
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -20,13 +21,38 @@ import (
 // prints the same as [AssignmentsCommand], because existing scripts parse that output.
 func PodsCommand(a *kit.App) *cobra.Command {
 	l := &podListing{app: a}
-	return l.command("List pods with their health; in a pipe, list their keys", l.list)
+	cmd := l.command("List pods with their health; in a pipe, list their keys", l.list)
+	cmd.Flags().StringVar(&l.health, "health", "", "show only pods with this health: "+strings.Join(healthStates, ", "))
+	kit.Complete(cmd, "health", healthStates...)
+	kit.WithoutVariable(cmd, "health")
+	return cmd
+}
+
+var healthStates = []string{"failing", "degraded", "paused", "unknown", "waiting", "working", "idle"}
+
+// withWantedHealth removes the allocations of pods that --health does not select. It fails if the
+// health cannot be read, because an empty list would say that no pod has that health.
+func (l *podListing) withWantedHealth(
+	ctx context.Context, c *client.Client, list []wire.Allocation,
+) ([]wire.Allocation, error) {
+	if l.health == "" {
+		return list, nil
+	}
+	objects, err := c.Health(ctx, client.HealthFilter{Namespace: l.OnlyNamespace})
+	if err != nil {
+		return nil, fmt.Errorf("read the health of pods for --health: %w", err)
+	}
+	selected := map[[2]string]bool{}
+	for _, o := range objects {
+		selected[[2]string{o.Namespace, o.Name}] = string(o.Health.State) == l.health
+	}
+	return slices.DeleteFunc(list, func(a wire.Allocation) bool { return !selected[[2]string{a.Namespace, a.Pod}] }), nil
 }
 
 // DescribePodCommand returns "describe pod". Without a pod's name, it behaves like [PodsCommand].
 func DescribePodCommand(a *kit.App) *cobra.Command {
 	l := &podListing{app: a}
-	return l.command("Show a pod's keys, health, latest epochs and events", l.describe)
+	return l.command("Show a pod's health, latest epochs, keys and events", l.describe)
 }
 
 // wantsPodsTable reports whether the command line asks for a table of pods, not of assignments.
@@ -76,9 +102,15 @@ func (l *podListing) list(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	}
 	awaitHealth := fetchHealth(ctx, c, client.HealthFilter{Namespace: l.OnlyNamespace})
 	objects, healthErr := awaitHealth()
+	if healthErr != nil && l.health != "" {
+		return fmt.Errorf("read the health of pods for --health: %w", healthErr)
+	}
 	rows, err := kit.Named(l.podRows(l.filtered(list.Assignments), objects), args, "pod", podRow.names)
 	if err != nil {
 		return err
+	}
+	if l.health != "" {
+		rows = slices.DeleteFunc(rows, func(p podRow) bool { return string(p.Health.State) != l.health })
 	}
 	// Every caller may read all assignments. But the servers report health only for the pods that
 	// the caller's credentials cover, so the other pods are left out.
@@ -173,31 +205,40 @@ func describePod(
 	events := fetchEvents(ctx, c, client.EventFilter{Namespace: p.Namespace, Pod: p.Name})
 	pauses := fetchOptional(ctx, c.Pauses)
 	return func(g *kit.Grid) {
+		objects, err := health.health()
+		isPod := func(o wire.ObjectHealth) bool { return o.Kind == wire.ObjectKindPod }
+		isHidden := err == nil && !slices.ContainsFunc(objects, isPod)
+		if isHidden {
+			g.Note("You may not see the health and events of %s: see keysteward whoami.", name)
+		} else {
+			g.Row("pod", name)
+			health.print(g, canvas, wire.ObjectKindPod)
+		}
+		printPauses(g, pauses, own.Assignments)
+		g.Note("")
 		if len(own.Assignments) > 0 {
 			assignmentsTable(g, own)
 			podNotes(g, own.Assignments)
 		} else {
 			g.Note("%s has no keys", name)
 		}
-		all, err := pauses()
-		if err != nil && !kit.IsUnknownRoute(err) {
-			g.Note("Pauses are unknown: %s", whyUnknown(err))
-		}
-		for _, pause := range all.Pauses {
-			if slices.ContainsFunc(own.Assignments, func(a wire.Allocation) bool { return pauseCovers(pause, a) }) {
-				g.Row("paused", pauseText(pause))
-			}
-		}
-		objects, err := health.health()
-		isPod := func(o wire.ObjectHealth) bool { return o.Kind == wire.ObjectKindPod }
-		if err == nil && !slices.ContainsFunc(objects, isPod) {
+		if !isHidden {
 			g.Note("")
-			g.Note("You may not see the health and events of %s: see keysteward whoami.", name)
-			return
+			printLatestEvents(g, events)
 		}
-		health.print(g, canvas, wire.ObjectKindPod)
-		g.Note("")
-		printLatestEvents(g, events)
+	}
+}
+
+// printPauses prints the pauses that cover one of the allocations.
+func printPauses(g *kit.Grid, answer func() (wire.Pauses, error), allocations []wire.Allocation) {
+	all, err := answer()
+	if err != nil && !kit.IsUnknownRoute(err) {
+		g.Note("Pauses are unknown: %s", whyUnknown(err))
+	}
+	for _, pause := range all.Pauses {
+		if slices.ContainsFunc(allocations, func(a wire.Allocation) bool { return pauseCovers(pause, a) }) {
+			g.Row("paused", pauseText(pause))
+		}
 	}
 }
 

@@ -77,6 +77,7 @@ func (l *describeCommand) pool(ctx context.Context, cmd *cobra.Command, c *clien
 		health := fetchHealthSummary(ctx, c, client.HealthFilter{Pool: p.Name})
 		objects, _ := health.health()
 		sharingRows(g, p, objects)
+		g.Note("")
 		health.print(g, l.app.CanvasOf(cmd.OutOrStdout()), wire.ObjectKindPool)
 	})
 }

@@ -43,6 +43,9 @@ var (
 	}
 )
 
+// partlyFilled has the characters of a cell that is partly done, from one eighth to seven eighths.
+var partlyFilled = []rune("▁▂▃▄▅▆▇")
+
 // markOf chooses the character for a cell. The mark for a proposed block is used only if the
 // epoch's duties were done, so that it never hides missed attestations.
 func markOf(cell wire.EpochCell) mark {
@@ -72,32 +75,49 @@ type epochChart struct {
 
 	grid   wire.EpochGrid
 	labels []string
-	// These are the widths of the columns before and after the cells. keysWidth includes its gap,
-	// and can be 0.
-	labelWidth, keysWidth, healthWidth int
+	// These are the widths of the columns before and after the cells. percentWidth and keysWidth
+	// include their gaps, and can be 0.
+	labelWidth, percentWidth, keysWidth, healthWidth int
 	// skipped counts the oldest epochs, which do not fit. shown counts the remaining epochs.
 	skipped, shown int
 	sources        map[wire.EpochSource]bool
-	used           map[mark]bool
+	// used has the meanings of the marks that were drawn.
+	used map[string]bool
 }
 
 // Epochs draws a grid with its leaders and a legend. It leaves out the oldest epochs if they do not
-// fit, and returns nothing for a grid without cells.
-func (c Canvas) Epochs(grid wire.EpochGrid) []string {
-	h := &epochChart{Canvas: c, grid: grid, sources: map[wire.EpochSource]bool{}, used: map[mark]bool{}}
+// fit, and returns nothing for a grid without rows.
+func (c Canvas) Epochs(whole wire.EpochGrid) []string {
+	grid, blank := whole.Condensed()
+	h := &epochChart{Canvas: c, grid: grid, sources: map[wire.EpochSource]bool{}, used: map[string]bool{}}
 	h.measure()
 	if h.shown == 0 {
-		return nil
+		return h.blankRows(blank)
 	}
-	lines := []string{h.line("", h.axis(), "")}
+	var lines []string
+	if axis := h.axis(); axis != "" {
+		lines = append(lines, h.line("", axis, ""))
+	}
 	if len(grid.Leaders) > 0 {
 		now := cmp.Or(OneLine(grid.Leaders[len(grid.Leaders)-1].Name), "none")
-		lines = append(lines, h.line(leaderLabel, h.leaders(), h.truncateStart(now, h.keysWidth+h.healthWidth)))
+		lines = append(lines, h.line(leaderLabel, h.leaders(), h.truncateStart(now, h.percentWidth+h.keysWidth+h.healthWidth)))
 	}
 	for i, row := range grid.Rows {
-		lines = append(lines, h.line(h.labels[i], h.cells(row), h.health(row.Object)))
+		lines = append(lines, h.line(h.labels[i], h.cells(row), h.percentage(row)+h.health(row.Object)))
 	}
-	return slices.Concat(lines, h.legend(), Wrap(h.sourceText(), c.Width))
+	return slices.Concat(lines, h.blankRows(blank), h.legend(), Wrap(h.sourceText(), c.Width))
+}
+
+// blankRows names the first of the rows of which no epoch is known.
+func (c *epochChart) blankRows(blank []wire.ObjectHealth) []string {
+	if len(blank) == 0 {
+		return nil
+	}
+	names := c.name(wire.EpochRow{Object: blank[0]}, true)
+	if len(blank) > 1 {
+		names += " and " + format.Plural(len(blank)-1, "other row")
+	}
+	return Wrap("No epoch is known of "+c.truncateStart(names, c.Width-1)+".", c.Width)
 }
 
 func (c *epochChart) measure() {
@@ -108,6 +128,9 @@ func (c *epochChart) measure() {
 		namespaces[row.Object.Namespace] = true
 		c.sources[row.Source] = true
 		c.keysWidth = max(c.keysWidth, len(format.Plural(row.Object.Keys, "key"))+ColumnGap)
+		if percentage := row.Percentage(); percentage != "" {
+			c.percentWidth = max(c.percentWidth, len(percentage)+ColumnGap)
+		}
 		c.healthWidth = max(c.healthWidth, len(row.Object.Health.State.Label()))
 	}
 	c.labelWidth = len(leaderLabel)
@@ -116,7 +139,7 @@ func (c *epochChart) measure() {
 		c.labels = append(c.labels, label)
 		c.labelWidth = max(c.labelWidth, uniseg.StringWidth(label))
 	}
-	widthLeft := c.Width - c.labelWidth - c.healthWidth - 2*ColumnGap
+	widthLeft := c.Width - c.labelWidth - c.percentWidth - c.healthWidth - 2*ColumnGap
 	if widthLeft-c.keysWidth < min(epochs, fewestEpochs) {
 		c.keysWidth = 0
 	}
@@ -174,6 +197,9 @@ func (c *epochChart) axis() string {
 	if len(oldest)+len(now) > c.shown {
 		oldest = ""
 	}
+	if c.shown < len(now) {
+		return ""
+	}
 	return Padded(oldest, c.shown-len(now)) + now
 }
 
@@ -230,6 +256,12 @@ func (c *epochChart) leaders() string {
 func (c *epochChart) cells(row wire.EpochRow) string {
 	marks := slices.Repeat([]mark{markUnknown}, c.skipped+c.shown)
 	copy(marks, Each(row.Cells, markOf))
+	for i, cell := range row.Cells {
+		if marks[i] == markPartly && cell.Expected > 0 {
+			eighths := (cell.Attested*8 + cell.Expected/2) / cell.Expected
+			marks[i].unicode = string(partlyFilled[min(max(eighths, 1), len(partlyFilled))-1])
+		}
+	}
 	var text strings.Builder
 	for rest := marks[c.skipped:]; len(rest) > 0; {
 		m := rest[0]
@@ -237,11 +269,18 @@ func (c *epochChart) cells(row wire.EpochRow) string {
 		for alike < len(rest) && rest[alike] == m {
 			alike++
 		}
-		c.used[m] = true
+		c.used[m.meaning] = true
 		text.WriteString(c.Paint(m.style, strings.Repeat(c.unicodeOrASCII(m.unicode, m.ascii), alike)))
 		rest = rest[alike:]
 	}
 	return text.String()
+}
+
+func (c *epochChart) percentage(row wire.EpochRow) string {
+	if c.percentWidth == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%*s", c.percentWidth, row.Percentage()+Padded("", ColumnGap))
 }
 
 func (c *epochChart) health(o wire.ObjectHealth) string {
@@ -256,7 +295,7 @@ func (c *epochChart) health(o wire.ObjectHealth) string {
 func (c *epochChart) legend() (lines []string) {
 	widthLeft := 0
 	for _, m := range allMarks {
-		if !c.used[m] {
+		if !c.used[m.meaning] {
 			continue
 		}
 		entry := c.Paint(m.style, c.unicodeOrASCII(m.unicode, m.ascii)) + " " + m.meaning
