@@ -40,6 +40,7 @@ var templateFuncs = template.FuncMap{
 	"add":         func(a, b int64) int64 { return a + b },
 	"member":      memberStatus,
 	"health":      healthStatus,
+	"verdict":     verdictShape,
 	"results":     resultsOf,
 	"state":       stateLabel,
 	"parts":       splitCopyable,

@@ -35,6 +35,7 @@ type grid struct {
 	// Leader is the latest leader's name, and LeaderSummary the row's text for screen readers.
 	Leader, LeaderSummary string
 	Signed, OnChain       bool
+	RestartNote           string
 	// More counts the rows after these, and MoreLink is the address of all rows.
 	More     int
 	MoreLink string
@@ -64,6 +65,7 @@ func newGrid(whole wire.EpochGrid) *grid {
 		return nil
 	}
 	drawn := &grid{More: max(0, whole.TotalRows-len(whole.Rows)), MoreLink: epochsPath}
+	drawn.RestartNote = whole.RestartNote()
 	g, blank := whole.Condensed()
 	for _, o := range blank {
 		drawn.Blank = append(drawn.Blank, gridRowOf(wire.EpochRow{Object: o}, nil))
@@ -143,6 +145,9 @@ func fillClass(c wire.EpochCell) string {
 
 func cellText(c wire.EpochCell) string {
 	text := cmp.Or(cellLabels[c.State], cellLabels[wire.EpochStateUnknown])
+	if c.Forgotten {
+		text += ", because this node has restarted since"
+	}
 	if keys := max(c.Expected, c.Attested); keys > 0 {
 		text += ", " + groupDigits(c.Attested) + " of " + countWithNoun(keys, "attestation", "attestations")
 		text += " " + cmp.Or(sourceLabels[c.Source], "known")

@@ -66,12 +66,14 @@ func TestGridBeginsWithWhatIsKnownAndFoldsTheRest(t *testing.T) {
 	g := exampleGrid(wire.EpochCell{State: wire.EpochStateDone}, wire.EpochCell{State: wire.EpochStateRunning})
 	unknown := slices.Repeat([]wire.EpochCell{{State: wire.EpochStateUnknown}}, 64)
 	copy(g.Rows[0].Cells[:62], unknown)
+	g.Rows[0].Cells[0].Forgotten = true
 	g.Rows = append(g.Rows, wire.EpochRow{Cells: unknown}, wire.EpochRow{Cells: unknown})
 	var page strings.Builder
 	require.NoError(t, templates().ExecuteTemplate(&page, "grid", newGrid(g)))
 	require.Equal(t, 2, strings.Count(page.String(), `title="Epoch `))
 	require.Contains(t, page.String(), `title="Epoch 1,062, 11:02:00 UTC: done"`)
 	require.Contains(t, page.String(), "No epoch is known of 2 other rows")
+	require.Contains(t, page.String(), "This node has restarted")
 	require.NotContains(t, page.String(), "more row")
 }
 

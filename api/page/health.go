@@ -22,6 +22,12 @@ func healthStatus(state wire.HealthState) statusLabel {
 	return statusLabel{shape, state.Label()}
 }
 
+func verdictShape(level wire.VerdictLevel) string {
+	return map[wire.VerdictLevel]string{
+		wire.VerdictGood: "good", wire.VerdictNotice: "wait", wire.VerdictWarning: "warn", wire.VerdictCritical: "bad",
+	}[level]
+}
+
 // HealthStates returns the choices of the filter by health, the worst first.
 func (*viewRequest) HealthStates() []wire.HealthState {
 	states := append(slices.Collect(maps.Keys(healthShapes)), wire.HealthStateUnknown)

@@ -23,6 +23,16 @@ func (r EpochRow) Percentage() string {
 	return strconv.FormatFloat(float64(permille)/10, 'f', -1, 64) + " %"
 }
 
+// RestartNote returns the sentence that explains forgotten cells, or "" if there is none.
+func (g EpochGrid) RestartNote() string {
+	isForgotten := func(c EpochCell) bool { return c.Forgotten }
+	hasForgotten := func(r EpochRow) bool { return slices.ContainsFunc(r.Cells, isForgotten) }
+	if !slices.ContainsFunc(g.Rows, hasForgotten) {
+		return ""
+	}
+	return "This node has restarted, and does not know the earlier epochs."
+}
+
 // Condensed returns the grid as it is shown to people: it begins at the first epoch of which
 // something is known, and lacks the rows of which nothing is known. Their objects are returned as
 // blank, and still count in TotalRows. A row that is failing, degraded or paused always stays.

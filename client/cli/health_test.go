@@ -186,10 +186,29 @@ func TestStatusBeginsTheGridWithWhatIsKnown(t *testing.T) {
 	for i := range grid.Rows {
 		grid.Rows[i].Cells = slices.Repeat([]wire.EpochCell{{State: wire.EpochStateUnknown}}, 64)
 	}
+	grid.Rows[0].Cells[0].Forgotten = true
 	copy(grid.Rows[0].Cells[60:], cellsOf("#__>"))
 	printed := at(withOverviews(t, wire.Overview{Grid: grid})).prints(t, "status")
 	require.Regexp(t, `\nval-0 +#__>  33.3 %  2 keys  Failing\nval-1\* +\?{4} +2 keys  Paused\n`, printed)
-	require.Contains(t, printed, "\nNo epoch is known of pool main.\n")
+	require.Contains(t, printed, "\nNo epoch is known of pool main.\nThis node has restarted")
+}
+
+func TestVerdictCountsValidatorsAndDatesNoFaultWrongly(t *testing.T) {
+	t.Parallel()
+	o := wire.Overview{
+		Cluster: wire.ClusterFigures{Leader: "n3"}, Validators: wire.ValidatorCounts{Attested: 498, Expected: 500},
+	}
+	status := func() string {
+		sh := at(withOverviews(t, o))
+		sh.env["LANG"] = "C.utf8"
+		sh.env["NO_COLOR"] = "1"
+		sh.columns = 200
+		return sh.run(t, "status").out
+	}
+	require.Regexp(t, `^Healthy.* ✓ .*\n498 of 500 validators attested`, status())
+	item := wire.AttentionItem{Severity: wire.SeverityCritical, Title: "No votes", Since: time.Now(), SinceUnknown: true}
+	o.Attention = wire.Attention{Total: 1, Items: []wire.AttentionItem{item}}
+	require.Regexp(t, `(?s)^1 thing needs attention ✗ .*\nCRITICAL: No votes\n`, status())
 }
 
 func TestDescriptionsShowTheServersHealth(t *testing.T) {
@@ -197,9 +216,10 @@ func TestDescriptionsShowTheServersHealth(t *testing.T) {
 	cluster := clusterWithKeys(t)
 	key := cluster.Key(1).PublicKey().String()
 	failing := wire.Health{
-		State:  wire.HealthStateFailing,
-		Reason: "It is silent.",
-		Since:  time.Unix(0, 0),
+		State:       wire.HealthStateFailing,
+		Reason:      "It is silent.",
+		Since:       time.Unix(0, 0),
+		MissingKeys: []string{key},
 		Items: []wire.AttentionItem{
 			{
 				Severity: wire.SeverityCritical,
@@ -218,7 +238,8 @@ func TestDescriptionsShowTheServersHealth(t *testing.T) {
 	for _, object := range []string{"pod validator-0", "pod/default/late", "key " + key, "pool default"} {
 		require.Regexp(t,
 			`(?s)health +Failing since 1970-01-01T00:00:00Z\nreason `+
-				`+It is silent\.\ncritical +No votes\. None came\. Look\.\n`+
+				`+It is silent\.\nmisses duties +`+key+`\n`+
+				`critical +No votes\. None came\. Look\.\n`+
 				`command +kubectl logs x\n.*##__>.*# done  _ missed  > running\n`,
 			sh.prints(t, "describe "+object), object)
 	}

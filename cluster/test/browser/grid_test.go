@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
@@ -48,6 +49,28 @@ func (b *tab) saveTop(name string) {
 	picture, err := Run(b.ctx, chromedp.CaptureScreenshot())
 	require.NoError(b, err)
 	require.NoError(b, os.WriteFile(filepath.Join(screenshots, name+".png"), picture, 0o644))
+}
+
+// readsCells checks that a tap and the keyboard show the text of a cell, in a row whose last epochs
+// were missed.
+func (b *tab) readsCells(name string) {
+	b.Helper()
+	row := fmt.Sprintf(`document.querySelector('[data-row=%q]')`, name)
+	reading := `getComputedStyle(` + row + `, "::after").content`
+	b.screen(375, "light")
+	b.await(`document.querySelector(".grid").offsetTop < document.querySelector("#needs").offsetTop`)
+	b.clickOn(`[...` + row + `.querySelectorAll(".is-missed")].at(-1)`)
+	b.await(reading + `.startsWith('"Epoch ')`)
+	b.screen(1440, "light")
+	b.must(Evaluate[bool](b.ctx, row+`.querySelector(".cells").focus(), true`))
+	b.press(kb.Home)
+	first := b.value(reading)
+	b.press(kb.ArrowRight)
+	require.NotEqual(b, first, b.value(reading))
+	b.must(Evaluate[bool](b.ctx, `refresh().then(() => true)`))
+	require.Contains(b, b.value(reading), "Epoch ", "the text outlasts an update")
+	b.press(kb.Escape)
+	require.Equal(b, "none", b.value(reading))
 }
 
 func (c *cluster) startValidator(t *testing.T, name string) *os.Process {
@@ -101,7 +124,9 @@ func TestGridShowsAKilledLeaderAPauseAndADeadValidator(t *testing.T) {
 		b.seesRow(paused, "^[^m]*p+r* Paused")
 		b.seesRow(pool, "^[^mp]*dr+ Working")
 	}
+	b.await(`document.querySelector("h1.s.warn, h1.s.bad")`)
 	b.checkOutage("grid", "overview")
+	b.readsCells(dying)
 	b.click(dying)
 	b.seesRow(dying, "m+r+ Failing")
 	b.checkOutage("grid", "pod")

@@ -64,6 +64,7 @@ func (f *statusFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c
 	}
 	kit.WatchFor(w, o.Cluster.Leader, o.Keys, o.Deposits.Counts, o.Clouds, o.Money.BalanceWei, o.Duties.Missed,
 		o.Deposits.Queue.Keys, o.Chain.Fork.Name, o.Chain.ScheduledForks, o.Notes, o.Outage, o.Unused,
+		o.Verdict(),
 		kit.Each(o.Grid.Rows, func(r wire.EpochRow) string { return r.Object.Name + string(r.Object.Health.State) }),
 		kit.Each(o.Cluster.Members, func(m wire.MemberFigures) string { return m.ID + string(m.State) }),
 		kit.Each(o.Attention.Items, func(i wire.AttentionItem) string { return i.Code + i.Object }))

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"fmt"
 	"math/big"
 	"slices"
@@ -106,18 +107,18 @@ func (v *statusView) command(label, command string) {
 	}
 }
 
-func (v *statusView) verdict() (style, text string) {
-	switch concern := v.Concern(); {
-	case v.Outage != "":
-		return styleBad, concern
-	case concern != "":
-		return styleWarning, concern
-	}
-	return styleGood, "Healthy: nothing needs attention"
+var verdictLooks = map[wire.VerdictLevel]struct{ style, symbol string }{
+	wire.VerdictGood: {styleGood, "✓"}, wire.VerdictNotice: {styleBold, "○"},
+	wire.VerdictWarning: {styleWarning, "▲"}, wire.VerdictCritical: {styleBad, "✗"},
 }
 
 func (v *statusView) headline() {
-	style, verdict := v.verdict()
+	verdict := v.Verdict()
+	look := verdictLooks[verdict.Level]
+	text := cmp.Or(verdict.Concern, "Healthy: nothing needs attention")
+	if v.Unicode { // The symbol comes last, because scripts look for "Healthy" at the start.
+		text += " " + look.symbol
+	}
 	leader := ""
 	if v.Cluster.Leader != "" {
 		leader = "leader " + v.memberName(v.Cluster.Leader)
@@ -126,8 +127,11 @@ func (v *statusView) headline() {
 	}
 	// The headline names the leader, because many attention items can push the list of members off
 	// the screen.
-	v.paragraph("", style,
-		verdict+" ("+joinNonEmpty(", ", v.source, strings.TrimPrefix(v.Network, "custom"), leader)+")")
+	v.paragraph("", look.style,
+		text+" ("+joinNonEmpty(", ", v.source, strings.TrimPrefix(v.Network, "custom"), leader)+")")
+	if verdict.Counts != "" {
+		v.paragraph("", styleNone, verdict.Counts+".")
+	}
 	const staleAfter = 5 * time.Second
 	if age := time.Duration(v.AgeMs) * time.Millisecond; age > staleAfter {
 		v.paragraph("", styleNone, fmt.Sprintf("Figures may be outdated: %s last heard from a leader %s ago.",
@@ -149,7 +153,7 @@ func (v *statusView) attention() {
 		if item.Severity == wire.SeverityCritical {
 			style = styleBad
 		}
-		if !item.Since.IsZero() {
+		if !item.Since.IsZero() && !item.SinceUnknown {
 			title += " (for " + roughly(v.At.Sub(item.Since)) + ")"
 		}
 		v.text.WriteString("\n")

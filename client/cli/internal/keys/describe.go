@@ -124,6 +124,9 @@ func healthRows(g *kit.Grid, o wire.ObjectHealth) {
 	}
 	g.Row("health", state)
 	g.Row("reason", o.Health.Reason)
+	for _, key := range o.Health.MissingKeys {
+		g.Row("misses duties", key)
+	}
 	if !o.LastSigned.IsZero() {
 		g.Row("last signed", kit.TimeText(o.LastSigned))
 	}

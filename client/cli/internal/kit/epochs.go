@@ -91,8 +91,12 @@ func (c Canvas) Epochs(whole wire.EpochGrid) []string {
 	grid, blank := whole.Condensed()
 	h := &epochChart{Canvas: c, grid: grid, sources: map[wire.EpochSource]bool{}, used: map[string]bool{}}
 	h.measure()
+	notes := h.blankRows(blank)
+	if note := whole.RestartNote(); note != "" {
+		notes = append(notes, Wrap(note, c.Width)...)
+	}
 	if h.shown == 0 {
-		return h.blankRows(blank)
+		return notes
 	}
 	var lines []string
 	if axis := h.axis(); axis != "" {
@@ -105,7 +109,7 @@ func (c Canvas) Epochs(whole wire.EpochGrid) []string {
 	for i, row := range grid.Rows {
 		lines = append(lines, h.line(h.labels[i], h.cells(row), h.percentage(row)+h.health(row.Object)))
 	}
-	return slices.Concat(lines, h.blankRows(blank), h.legend(), Wrap(h.sourceText(), c.Width))
+	return slices.Concat(lines, notes, h.legend(), Wrap(h.sourceText(), c.Width))
 }
 
 // blankRows names the first of the rows of which no epoch is known.
