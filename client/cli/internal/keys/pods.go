@@ -214,7 +214,7 @@ func describePod(
 			g.Row("pod", name)
 			health.print(g, canvas, wire.ObjectKindPod)
 		}
-		printPauses(g, pauses, own.Assignments)
+		pauseRows(g, pauses, own.Assignments)
 		g.Note("")
 		if len(own.Assignments) > 0 {
 			assignmentsTable(g, own)
@@ -229,8 +229,8 @@ func describePod(
 	}
 }
 
-// printPauses prints the pauses that cover one of the allocations.
-func printPauses(g *kit.Grid, answer func() (wire.Pauses, error), allocations []wire.Allocation) {
+// pauseRows adds the pauses that cover one of the allocations.
+func pauseRows(g *kit.Grid, answer func() (wire.Pauses, error), allocations []wire.Allocation) {
 	all, err := answer()
 	if err != nil && !kit.IsUnknownRoute(err) {
 		g.Note("Pauses are unknown: %s", whyUnknown(err))

@@ -64,6 +64,8 @@ const (
 	// fewestEpochs is the minimum number of epochs to aim for. If fewer fit, the column with the
 	// number of keys is left out to make room.
 	fewestEpochs = 24
+	// fewestBesidePercentage is the same for the column of percentages.
+	fewestBesidePercentage = 8
 	// signedOnly is appended to the name of a row that shows what was signed, if other rows show
 	// what reached the chain.
 	signedOnly = "*"
@@ -146,6 +148,10 @@ func (c *epochChart) measure() {
 	widthLeft := c.Width - c.labelWidth - c.percentWidth - c.healthWidth - 2*ColumnGap
 	if widthLeft-c.keysWidth < min(epochs, fewestEpochs) {
 		c.keysWidth = 0
+	}
+	if widthLeft < min(epochs, fewestBesidePercentage) {
+		widthLeft += c.percentWidth
+		c.percentWidth = 0
 	}
 	c.shown = min(epochs, max(widthLeft-c.keysWidth, 1))
 	c.skipped = epochs - c.shown
