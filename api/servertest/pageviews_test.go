@@ -177,7 +177,7 @@ func TestPageMarksEveryFailingPod(t *testing.T) {
 		h.reportSetter()(overview.Report{Refusals: refusals})
 
 		page := h.pageText("/ui/assignments")
-		require.Len(h, regexp.MustCompile(`>(Degraded|Failing)<`).FindAllString(page, -1), failing)
+		require.Len(h, regexp.MustCompile(`>(Degraded|Failing)</span>`).FindAllString(page, -1), failing)
 		require.Equal(h, failing+1, strings.Count(page, `c1">Held<`))
 		public := h.do("", http.MethodGet, "/assignments", "", header("Accept", browser)).Body.String()
 		require.Equal(h, failing+1, strings.Count(public, `"state">Held<`))

@@ -267,7 +267,7 @@ func TestOverviewShowsDutiesOfTheChainOrElseOfTheSigner(t *testing.T) {
 			h.overview(h.limitedToken(access.RoleViewer, []string{"other"}, nil)).ChainDuties)
 
 		operator := withBearer(h.tokens[access.RoleOperator])
-		require.Regexp(h, `(?s)100 %.*Pool default.*Not asked.*proposes at.*Pause all.*Pause pool lido`,
+		require.Regexp(h, `(?s)100 %.*Pause all.*Pause pool lido.*Pool default.*Not asked.*proposes at`,
 			h.pageText("/ui/overview", operator))
 		require.Regexp(h, `(?s)Pause signing.*Failing.*0 of 2 attestations`,
 			h.pageText("/ui/pod?open=default/web", operator))

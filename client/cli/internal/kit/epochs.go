@@ -119,11 +119,13 @@ func (c *epochChart) blankRows(blank []wire.ObjectHealth) []string {
 	if len(blank) == 0 {
 		return nil
 	}
-	names := c.name(wire.EpochRow{Object: blank[0]}, true)
+	first := blank[0]
+	name := c.name(wire.EpochRow{Object: first}, first.Namespace != "default")
+	text := name + " has no known epoch: " + first.Health.State.Label()
 	if len(blank) > 1 {
-		names += " and " + format.Plural(len(blank)-1, "other row")
+		text = name + " and " + format.Plural(len(blank)-1, "other row") + " have no known epoch."
 	}
-	return Wrap("No epoch is known of "+c.truncateStart(names, c.Width-1)+".", c.Width)
+	return Wrap(text, c.Width)
 }
 
 func (c *epochChart) measure() {
