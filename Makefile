@@ -202,7 +202,7 @@ devnet: setup ## start geth, Prysm and three nodes until Ctrl-C; CLIENTS=folder 
 
 .PHONY: devnet-test
 devnet-test: setup ## walk a stake's life there, and check the duties that the beacon chain saw; same variables, RUN=TestLife runs one
-	@cd cluster/test/devnet && go test -tags devnet -vet=off -count 1 -timeout 0 -v -run '$(or $(RUN),TestBadDays|TestConfirming|TestCopies|TestEveryPoolField|TestExits|TestFigures|TestGenesis|TestGloas|TestLateBlocks|TestLife|TestPools|TestShared|TestTotalLoss|TestWatching)'
+	@cd cluster/test/devnet && go test -tags devnet -vet=off -count 1 -timeout 0 -v -run '$(or $(RUN),TestBadDays|TestConfirming|TestCopies|TestEveryPoolField|TestExits|TestFigures|TestGenesis|TestGloas|TestGrid|TestLateBlocks|TestLife|TestPools|TestShared|TestTotalLoss|TestWatching)'
 
 .PHONY: setup
 setup: ## check the required programs

@@ -6447,7 +6447,6 @@ components:
         text: {type: string, description: "What is wrong and what it means."}
         since: {type: string, format: date-time, description: "When the problem began, unless `sinceUnknown` is set."}
         sinceUnknown: {type: boolean, description: "The problem may be much older than `since`, which is only when the answering node first saw it."}
-        keys: {type: array, items: {type: string}, description: "The first three public keys that miss their attestations."}
         object: {type: string, description: "NAMESPACE/POD, PROJECT/CLOUD, PROVIDER/CLUSTER, a node ID or an account; absent for the whole cluster."}
         action: {type: string, description: "What to do."}
         command: {type: string, description: "A shell command for the action."}

@@ -23,6 +23,13 @@ type item struct {
 	// since is when the problem began. It is zero if the state does not record the start time. In
 	// that case [Service.itemsPastGrace] fills it in.
 	since time.Time
+	// isStartUnknown is set if the problem may be much older than since.
+	isStartUnknown bool
+	// began is shown instead of since, if it is set. It is the start of a fault that became a
+	// problem only by lasting. Causes and the order of items go by since.
+	began time.Time
+	// keys has the first keys that miss their attestations.
+	keys []string
 	// age is how long the problem has already lasted when this node first notices it. It is used
 	// only if since is zero.
 	age time.Duration
@@ -55,14 +62,26 @@ func seesPod(namespace, name string) func(*access.Caller) bool {
 	return func(c *access.Caller) bool { return c.Sees(namespace, name) }
 }
 
+// sighting is when this node first noticed a problem.
+type sighting struct {
+	at time.Time
+	// wasStarting means that the problem may have begun before this node did.
+	wasStarting bool
+}
+
 // itemsPastGrace returns the attention items that have lasted at least their grace period. An item
 // without a start time gets the time at which this node first noticed it.
-func (s *Service) itemsPastGrace(now time.Time, items []item) (due []item) {
-	seen := make(map[itemKey]time.Time, len(items))
+func (s *Service) itemsPastGrace(now time.Time, isStarting bool, items []item) (due []item) {
+	seen := make(map[itemKey]sighting, len(items))
 	for _, it := range items {
 		key := itemKey{it.kind, it.object, it.title}
-		it.since = cmp.Or(it.since, s.firstSeen[key], now.Add(-it.age))
-		seen[key] = it.since
+		first := sighting{at: it.since}
+		if it.since.IsZero() {
+			first = cmp.Or(s.firstSeen[key], sighting{now.Add(-it.age), isStarting})
+		}
+		seen[key] = first
+		it.since = first.at
+		it.isStartUnknown = it.isStartUnknown || first.wasStarting
 		if it.grace == 0 || now.Sub(it.since) >= it.grace {
 			due = append(due, it)
 		}
@@ -89,31 +108,62 @@ func (ov *fullOverview) eachItem(c *access.Caller, visit func(*item)) {
 
 func (ov *fullOverview) attention(c *access.Caller) wire.Attention {
 	a := wire.Attention{Items: []wire.AttentionItem{}}
+	var shown []*item
 	listed := make(map[*attention.Kind]int)
 	ov.eachItem(c, func(it *item) {
 		a.Total++
 		listed[it.kind]++
 		if listed[it.kind] <= maxPerCode {
-			a.Items = append(a.Items, it.toWire())
+			shown = append(shown, it)
 		}
 	})
-	// Severities are compared as strings: "critical" sorts before "warning".
-	slices.SortFunc(a.Items, func(x, y wire.AttentionItem) int {
-		return cmp.Or(cmp.Compare(x.Severity, y.Severity), x.Since.Compare(y.Since), cmp.Compare(x.Title, y.Title))
-	})
+	slices.SortFunc(shown, mostUrgentFirst)
+	for _, it := range shown {
+		a.Items = append(a.Items, it.toWire())
+	}
 	return a
+}
+
+// losingDuties has the kinds which say that duties are lost.
+var losingDuties = []*attention.Kind{
+	attention.NoLeader, attention.WritesStalled, attention.SourceNotJustified, attention.AttestationRefused,
+	attention.TokenExpired, attention.DutiesMissed, attention.PoolStopped, attention.KeysUnserved, attention.KeysIdle,
+	attention.ProposalsFailing, attention.BlockMissed, attention.BlockLost, attention.PayloadLost,
+}
+
+func mostUrgentFirst(a, b *item) int {
+	rank := func(it *item) int {
+		if slices.Contains(losingDuties, it.kind) {
+			return 0
+		}
+		return 1
+	}
+	// Severities are compared as strings: "critical" sorts before "warning".
+	return cmp.Or(
+		cmp.Compare(a.kind.Severity(), b.kind.Severity()), cmp.Compare(rank(a), rank(b)),
+		a.since.Compare(b.since), cmp.Compare(a.title, b.title), cmp.Compare(a.object, b.object),
+	)
+}
+
+// start returns when the fault began, or the zero time if that is unknown.
+func (it *item) start() time.Time {
+	if it.isStartUnknown || !it.began.IsZero() {
+		return it.began
+	}
+	return it.since
 }
 
 func (it *item) toWire() wire.AttentionItem {
 	return wire.AttentionItem{
-		Code:     it.kind.Code(),
-		Severity: it.kind.Severity(),
-		Area:     it.kind.Area(),
-		Object:   it.object,
-		Since:    it.since.UTC(),
-		Title:    it.title,
-		Text:     it.text,
-		Action:   it.action,
-		Command:  it.command,
+		Code:         it.kind.Code(),
+		Severity:     it.kind.Severity(),
+		Area:         it.kind.Area(),
+		Object:       it.object,
+		Since:        cmp.Or(it.began, it.since).UTC(),
+		SinceUnknown: it.start().IsZero(),
+		Title:        it.title,
+		Text:         it.text,
+		Action:       it.action,
+		Command:      it.command,
 	}
 }

@@ -89,7 +89,7 @@ func (s *scene) report(r Report) {
 func (s *scene) list(raised item, c access.Caller) *wire.AttentionItem {
 	raised.action = ownAdvice
 	raised.visibleToLimited = allCallers
-	s.items = s.service.itemsPastGrace(s.at, s.dropImpossibleItems(append(s.own, raised)))
+	s.items = s.service.itemsPastGrace(s.at, false, s.dropImpossibleItems(append(s.own, raised)))
 	s.lastOutage.record(s.outageItem(), s.at)
 	s.applyCauses(causes)
 	for _, it := range s.service.Attention(c).Items {

@@ -94,11 +94,12 @@ func (s *Service) addChainSummary(next *fullOverview, view *fsm.View) (items []i
 	mayHaveEnded := len(s.silentScan.keys) > 0 && s.outage.isRecent(next.at, s.cfg.Epoch)
 	rescanIsDue := mayHaveEnded && next.at.Sub(s.silentScan.scannedAt) >= s.cfg.Epoch/scansAfterOutage
 	isOutdated := epoch != s.silentScan.epoch || rescanIsDue
-	if isOutdated && epoch >= 2 {
+	// A state that has not caught up lacks the latest signatures of working pods too.
+	if isOutdated && epoch >= 2 && next.currentAt.Equal(next.at) {
 		due := s.silentScan.dueEpochs
 		since := s.cfg.Genesis.Add(time.Duration(epoch-2) * s.cfg.Epoch) //nolint:gosec // the present
-		s.silentScan = findSilentKeys(view, next.lastPaused, epoch, since)
 		e := &healthEvaluator{fullOverview: next, service: s, view: view, epoch: s.cfg.Epoch, hasPauses: true}
+		s.silentScan = e.findSilentKeys(epoch, since)
 		s.silentScan.addShared(e, due)
 		s.silentScan.scannedAt = next.at
 	}
@@ -112,29 +113,31 @@ func (s *Service) addChainSummary(next *fullOverview, view *fsm.View) (items []i
 //
 // A new key that has never signed is counted, but raises no warning, because its validator may
 // still wait for activation.
-func findSilentKeys(view *fsm.View, paused recentPauses, epoch uint64, since time.Time) silentKeyScan {
+func (e *healthEvaluator) findSilentKeys(epoch uint64, since time.Time) silentKeyScan {
+	view := e.view
 	found := silentKeyScan{epoch: epoch, keys: make(map[string]bool)}
 	for a := range view.Allocations() {
-		if !a.GetRemote() || !isHeld(a) || a.GetSinceWallMs() > since.UnixMilli() {
+		heldSince := httpserver.Time(e.grants.SinceWallMs(a.GetPod(), a.GetSinceWallMs()))
+		if !a.GetRemote() || !isHeld(a) || heldSince.After(since) {
 			continue
 		}
-		stopped := 0
+		var stopped stoppedKeys
 		for _, pubkey := range a.GetKeys() {
 			h := view.SigningHistory(pubkey)
 			if h.GetAttestation().GetTarget() >= epoch-2 {
 				continue
 			}
 			k := view.Key(pubkey)
-			if paused.lastPauseOf(view.TargetsOf(a.GetPod(), k)...).After(since) {
+			if e.lastPaused.lastPauseOf(view.TargetsOf(a.GetPod(), k)...).After(since) {
 				continue
 			}
 			found.keys[string(pubkey)] = true
 			if h.GetAttestation() != nil || fsm.IsFromOutside(k) {
-				stopped++
+				stopped.add(pubkey, laterOf(heldSince, e.firstMissOf(pubkey)))
 			}
 		}
-		if stopped > 0 {
-			found.items = append(found.items, silentItem(a, stopped))
+		if stopped.count > 0 {
+			found.items = append(found.items, stopped.describe(missedDutiesItem(a.GetPod(), ""), len(a.GetKeys())))
 		}
 	}
 	return found
@@ -154,7 +157,8 @@ func (s *silentKeyScan) addShared(e *healthEvaluator, dueBefore map[string]uint6
 		if pause != nil || u.since.IsZero() {
 			continue
 		}
-		var keys, stopped int
+		var keys int
+		var stopped stoppedKeys
 		for pubkey := range e.view.SharedKeys(pool.GetId()) {
 			k := e.view.Key(pubkey)
 			if k.GetState() != fsmpb.KeyState_KEY_STATE_SHARED {
@@ -163,11 +167,11 @@ func (s *silentKeyScan) addShared(e *healthEvaluator, dueBefore map[string]uint6
 			keys++
 			if r := e.resultOf(k, u); r.count[outcomeMissing] > 0 && s.markSilent(e, k, r, dueBefore) {
 				s.keys[string(pubkey)] = true
-				stopped++
+				stopped.add(pubkey, r.firstMiss)
 			}
 		}
-		if stopped > 0 {
-			s.items = append(s.items, poolMissedDutiesItem(pool.GetName(), silentText(stopped, keys)))
+		if stopped.count > 0 {
+			s.items = append(s.items, stopped.describe(poolMissedDutiesItem(pool.GetName(), ""), keys))
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/api/attention"
@@ -47,12 +48,50 @@ func poolMissedDutiesItem(pool, text string) item {
 	}
 }
 
-func silentItem(a *fsmpb.Allocation, keys int) item {
-	return missedDutiesItem(a.GetPod(), silentText(keys, len(a.GetKeys())))
+// stoppedKeys sums up the keys of a pod or pool for which no attestations are signed.
+type stoppedKeys struct {
+	count int
+	beacon.Missing
 }
 
-func silentText(silent, keys int) string {
-	return fmt.Sprintf("%d of its %s got no attestation signed in two epochs.", silent, format.Plural(keys, "key"))
+func (s *stoppedKeys) add(pubkey []byte, since time.Time) {
+	s.count++
+	if len(s.Named) < beacon.NamedKeys {
+		s.Named = append(s.Named, httpserver.Hex(pubkey))
+	}
+	if s.Since.IsZero() || since.Before(s.Since) {
+		s.Since = since
+	}
+}
+
+func (s *stoppedKeys) describe(it item, keys int) item {
+	it.text = fmt.Sprintf("%d of its %s got no attestation signed in two epochs.", s.count, format.Plural(keys, "key"))
+	return withMissing(it, &s.Missing, s.count, s.count < keys)
+}
+
+// withMissing gives an item the start of its fault, and the first of the keys that miss. The text
+// names them only if other keys work. An older leader reports neither, so m can be nil.
+func withMissing(it item, m *beacon.Missing, missing int, othersWork bool) item {
+	it.isStartUnknown = true
+	if m == nil {
+		return it
+	}
+	it.began = m.Since
+	it.keys = m.Named
+	switch named := strings.Join(m.Named, ", "); {
+	case !othersWork, named == "":
+	case missing == 1:
+		it.text += " The key that misses is " + named + "."
+	case missing == len(m.Named):
+		it.text += " The keys that miss are " + named + "."
+	default:
+		it.text += " The first keys that miss are " + named + "."
+	}
+	return it
+}
+
+func withMissingOf(it item, g beacon.Group) item {
+	return withMissing(it, g.Missing, int(g.Failing), g.Attested > 0)
 }
 
 func (ov *fullOverview) missedText(g beacon.Group, why wire.MissReason) string {
@@ -64,6 +103,8 @@ func (ov *fullOverview) missedText(g beacon.Group, why wire.MissReason) string {
 func (ov *fullOverview) stoppedItem(pool beacon.Group) item {
 	return item{
 		kind:             attention.PoolStopped,
+		began:            ov.stoppedSince(pool.Pool),
+		isStartUnknown:   true,
 		object:           pool.Pool,
 		visibleToLimited: hasPool(pool.Pool),
 		title:            "Pool " + pool.Pool + " has stopped attesting",
@@ -73,6 +114,16 @@ func (ov *fullOverview) stoppedItem(pool beacon.Group) item {
 		action:  "Check that its pods run, and that their validator clients reach the signer and a synced beacon node.",
 		command: "keysteward assignments",
 	}
+}
+
+// stoppedSince returns when the last of a pool's failing pods stopped, or zero if that is unknown.
+func (ov *fullOverview) stoppedSince(pool string) (last time.Time) {
+	for _, g := range ov.chain.Pods {
+		if g.Pool == pool && g.Missing != nil {
+			last = laterOf(last, g.Missing.Since)
+		}
+	}
+	return last
 }
 
 func (ov *fullOverview) dutyItems(view *fsm.View) (items []item) {
@@ -105,9 +156,9 @@ func (ov *fullOverview) dutyItems(view *fsm.View) (items []item) {
 			// Report nothing if no key is failing, or if signing is paused. The second check is
 			// needed because Keysteward version 0.3.0 counts paused keys as failing.
 		case g.Pod == "" && why != wire.MissReasonUnassigned: // The keys belong to a shared pool.
-			items = append(items, poolMissedDutiesItem(g.Pool, ov.missedText(g, why)))
+			items = append(items, withMissingOf(poolMissedDutiesItem(g.Pool, ov.missedText(g, why)), g))
 		case g.Pod == "":
-			items = append(items, item{
+			items = append(items, withMissing(item{
 				kind:             attention.KeysIdle,
 				object:           g.Pool,
 				visibleToLimited: hasPool(g.Pool),
@@ -116,14 +167,14 @@ func (ov *fullOverview) dutyItems(view *fsm.View) (items []item) {
 					format.Plural(int(g.Failing), "validator"), g.Pool, ov.chain.Epoch),
 				action:  "Allocate the keys to a pod, or exit the validators.",
 				command: "keysteward keys list --state free",
-			})
+			}, g.Missing, int(g.Failing), false))
 		default:
 			it := missedDutiesItem(&fsmpb.Pod{Namespace: g.Namespace, Name: g.Pod}, ov.missedText(g, why))
 			if stopped[g.Pool] && failingPods[g.Pool] > 1 {
 				// Pods that stop together have one cause.
 				it.summedUpFor = hasPool(g.Pool)
 			}
-			items = append(items, it)
+			items = append(items, withMissingOf(it, g))
 		}
 	}
 	for pool, n := range ov.chain.ElsewhereByPool {

@@ -188,7 +188,7 @@ func (s *Service) moneyFigures(f *fsmpb.Funds) wire.Money {
 	return m
 }
 
-func failingPods(objects []wire.ObjectHealth) (n int) {
+func failingPods(objects []judgedObject) (n int) {
 	for _, o := range objects {
 		if o.Kind == wire.ObjectKindPod && o.Health.State == wire.HealthStateFailing {
 			n++

@@ -3,6 +3,7 @@ package overview
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -51,61 +52,66 @@ func (s *Service) getGrid(c *httpserver.Call) (httpserver.Answer, error) {
 // Grid returns the duties of the latest epochs that the caller can see, with the worst rows first.
 // A limit of 0 returns all rows.
 func (s *Service) Grid(c access.Caller, f Filter, limit int) wire.EpochGrid {
-	clock := epochs.Clock{Genesis: s.cfg.Genesis, Epoch: s.cfg.Epoch}
-	now := time.Now()
-	if clock.Epoch == 0 || now.Before(clock.Genesis) {
-		return wire.EpochGrid{}
+	e := s.newHealthEvaluator(&c, nil)
+	grid, _ := e.gridOf(e.objects(f), f.Key, limit)
+	return grid
+}
+
+// gridOf returns the rows of the objects, and the count of all their validators. The argument
+// pubkey is that of the object, if it is a key.
+func (e *healthEvaluator) gridOf(objects []judgedObject, pubkey []byte, limit int) (wire.EpochGrid, wire.ValidatorCounts) {
+	b := e.grid
+	if b == nil {
+		return wire.EpochGrid{}, wire.ValidatorCounts{}
 	}
-	present := clock.At(now)
-	b := gridBuilder{
-		Service: s, view: s.node.View(), clock: clock, now: now,
-		first: max(0, present+1-epochs.Kept), present: present, chain: s.cfg.Reports.chainEpochs(),
-	}
-	var rows []wire.EpochRow
-	for _, o := range s.rowObjects(c, f) {
-		row := wire.EpochRow{Object: o}
+	objects = e.rowObjects(objects)
+	rows := make([]wire.EpochRow, len(objects))
+	for i, o := range objects {
+		rows[i].Object = o.ObjectHealth
 		if o.Kind == wire.ObjectKindKey {
-			row.Cells = b.cellsOfKey(&c, b.view.Key(f.Key))
+			rows[i].Cells = b.cellsOfKey(e.caller, b.view.Key(pubkey))
 		} else {
-			row.Cells = b.cellsOfRow(holderOfObject(o))
-		}
-		if o.Keys > 0 || slices.ContainsFunc(row.Cells, hasResult) {
-			rows = append(rows, row)
+			rows[i].Cells = b.cellsOfRow(holderOfObject(o.ObjectHealth))
 		}
 	}
+	counts := b.countValidators(objects, rows)
+	rows = slices.DeleteFunc(rows, func(r wire.EpochRow) bool {
+		return r.Object.Keys == 0 && !slices.ContainsFunc(r.Cells, hasResult)
+	})
 	if len(rows) == 0 {
-		return wire.EpochGrid{}
+		return wire.EpochGrid{}, counts
 	}
 	grid := wire.EpochGrid{
-		FirstEpoch: b.first, Start: clock.Start(b.first).UTC(), TotalRows: len(rows),
-		EpochSeconds: int64(clock.Epoch / time.Second),
+		FirstEpoch: b.first, Start: b.clock.Start(b.first).UTC(), TotalRows: len(rows),
+		EpochSeconds: int64(b.clock.Epoch / time.Second),
 	}
-	grid.Leaders = s.leaderSpans(grid.Start, now)
+	grid.Leaders = e.service.leaderSpans(grid.Start, b.now)
 	slices.SortStableFunc(rows, worstRowFirst)
 	grid.Rows = rows[:min(len(rows), cmp.Or(limit, len(rows)))]
 	for i := range grid.Rows {
+		e.markForgotten(&grid.Rows[i], pubkey)
 		describeRow(&grid.Rows[i], b.first)
 	}
-	return grid
+	return grid, counts
 }
 
 // rowObjects returns the objects that can have a row. A pod of a shared pool is replaced by its
 // pool, because the votes of other pods with the same keys would make a failed pod look healthy.
-func (s *Service) rowObjects(c access.Caller, f Filter) (list []wire.ObjectHealth) {
+func (e *healthEvaluator) rowObjects(objects []judgedObject) (list []judgedObject) {
 	hasRow := make(map[string]bool)
-	for _, o := range s.Health(c, f) {
-		pool := holderOfObject(o).Pool
+	for _, o := range objects {
+		pool := holderOfObject(o.ObjectHealth).Pool
 		isPool := o.Kind == wire.ObjectKindPool
 		switch {
 		case o.Kind == wire.ObjectKindKey, !isPool && !o.Shared:
 			list = append(list, o)
-		case !o.Shared, hasRow[pool], !c.HasPool(pool):
+		case !o.Shared, hasRow[pool], !e.caller.HasPool(pool):
 		case isPool:
 			hasRow[pool] = true
 			list = append(list, o)
 		default:
 			hasRow[pool] = true
-			ofPool := s.Health(c, Filter{Pool: pool})
+			ofPool := e.objects(Filter{Pool: pool})
 			list = append(list, ofPool[:min(1, len(ofPool))]...)
 		}
 	}
@@ -120,9 +126,16 @@ func holderOfObject(o wire.ObjectHealth) epochs.Holder {
 }
 
 // worstRowFirst orders rows by their health, and then by how recently they have missed a duty.
+// Rows of which nothing is known come last, so that they cannot crowd out the others.
 func worstRowFirst(a, b wire.EpochRow) int {
+	rank := func(r wire.EpochRow) int {
+		if r.Object.Health.State == wire.HealthStateUnknown && !slices.ContainsFunc(r.Cells, hasResult) {
+			return math.MaxInt
+		}
+		return r.Object.Health.State.Rank()
+	}
 	return cmp.Or(
-		cmp.Compare(a.Object.Health.State.Rank(), b.Object.Health.State.Rank()),
+		cmp.Compare(rank(a), rank(b)),
 		cmp.Compare(lastLoss(b.Cells), lastLoss(a.Cells)),
 	)
 }
@@ -166,6 +179,9 @@ func describeRow(r *wire.EpochRow, first int64) {
 	add(wire.EpochStateRunning, "running")
 	add(wire.EpochStateUnknown, "not known")
 	r.Summary = "Last " + format.Plural(len(r.Cells), "epoch") + ": " + strings.Join(parts, ", ") + "."
+	if slices.ContainsFunc(r.Cells, func(c wire.EpochCell) bool { return c.Forgotten }) {
+		r.Summary += " This node has restarted, and does not know all earlier epochs."
+	}
 	if blocks+lost > 0 {
 		r.Summary += fmt.Sprintf(" Blocks: %d proposed, %d lost.", blocks, lost)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/epochs"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
 // gridBuilder has the facts from which the cells of one grid are made. A cell is first filled from
@@ -24,6 +25,62 @@ type gridBuilder struct {
 	chain          chainEpochs
 }
 
+// newGridBuilder returns nil if the chain has no epochs yet, or its clock is unknown.
+func (s *Service) newGridBuilder(view *fsm.View) *gridBuilder {
+	clock := epochs.Clock{Genesis: s.cfg.Genesis, Epoch: s.cfg.Epoch}
+	now := time.Now()
+	if clock.Epoch == 0 || now.Before(clock.Genesis) {
+		return nil
+	}
+	present := clock.At(now)
+	return &gridBuilder{
+		Service: s, view: view, clock: clock, now: now,
+		first: max(0, present+1-epochs.Kept), present: present, chain: s.cfg.Reports.chainEpochs(),
+	}
+}
+
+// stateOfCell counts an epoch as done if it lacks only what a healthy chain loses.
+func stateOfCell(exact epochs.State, attested, expected int) wire.EpochState {
+	if exact == epochs.Partly && wire.IsNormalLoss(attested, expected) {
+		return wire.EpochStateDone
+	}
+	return wire.EpochState(exact)
+}
+
+// markForgotten marks the unknown cells from before this node's start, as far as the row then had
+// its keys, and this node would have known their results.
+func (e *healthEvaluator) markForgotten(r *wire.EpochRow, pubkey []byte) {
+	b := e.grid
+	if b.cfg.Reports == nil {
+		return
+	}
+	u := e.userOfRow(r.Object, pubkey)
+	if u.since.IsZero() || (!u.remote && len(b.chain) == 0) {
+		return
+	}
+	for i := range r.Cells {
+		start := b.clock.Start(b.first + int64(i))
+		wasAway := start.After(u.since) && start.Before(b.cfg.Reports.started)
+		r.Cells[i].Forgotten = wasAway && r.Cells[i].State == wire.EpochStateUnknown
+	}
+}
+
+// userOfRow returns who signs for a row now. Its field since is zero if nobody does.
+func (e *healthEvaluator) userOfRow(o wire.ObjectHealth, pubkey []byte) *keyUser {
+	pod := &fsmpb.Pod{Namespace: o.Namespace, Name: o.Name}
+	if o.Kind == wire.ObjectKindKey {
+		pod = e.view.Key(pubkey).GetHolder()
+	}
+	if o.Shared {
+		u, _ := e.sharedPoolUser(e.view.Pool(holderOfObject(o).Pool))
+		return u
+	}
+	if a := e.view.Allocation(pod.GetNamespace(), pod.GetName()); isHeld(a) {
+		return e.keyUserOf(shares.Allocated(a))
+	}
+	return &keyUser{}
+}
+
 // signedCells converts cells of the ledger, which is this node's record of what was signed in each
 // epoch. signed can be nil.
 func (b *gridBuilder) signedCells(signed []epochs.Cell) []wire.EpochCell {
@@ -35,7 +92,7 @@ func (b *gridBuilder) signedCells(signed []epochs.Cell) []wire.EpochCell {
 		}
 		c := signed[i]
 		cells[i] = wire.EpochCell{
-			State: wire.EpochState(c.State), Source: wire.EpochSourceSigned,
+			State: stateOfCell(c.State, c.Attested, c.Expected), Source: wire.EpochSourceSigned,
 			Attested: c.Attested, Expected: c.Expected, Blocks: c.Blocks,
 		}
 	}

@@ -23,6 +23,9 @@ type chainEpochs map[int64]map[epochs.Holder]chainResult
 // chainResult is what the chain has recorded for a group of keys in one epoch.
 type chainResult struct {
 	attested, missed, blocks, lostBlocks int32
+	// unlisted counts a pool's attestations by the pods for which the summary had no room. It is 0
+	// if one of these pods missed an attestation.
+	unlisted int32
 }
 
 // rememberChain keeps the summaries of all members, since a former leader can have the summary of
@@ -49,13 +52,19 @@ func (r *Reports) chainEpochs() chainEpochs {
 
 func (c chainEpochs) withSummary(epoch int64, s *beacon.Summary) chainEpochs {
 	results := make(map[epochs.Holder]chainResult)
+	listed := make(map[string]beacon.Counts)
 	for _, g := range s.Pods {
+		listed[g.Pool] = listed[g.Pool].Plus(g.Counts)
 		if g.Pod != "" {
 			results[epochs.Holder(g.Holder)] = resultOfGroup(g)
 		}
 	}
 	for _, g := range s.Pools {
-		results[epochs.Holder{Pool: g.Pool}] = resultOfGroup(g)
+		r := resultOfGroup(g)
+		if g.MissedAttestations == listed[g.Pool].MissedAttestations {
+			r.unlisted = int32(g.Attested - listed[g.Pool].Attested) //nolint:gosec // they count keys
+		}
+		results[epochs.Holder{Pool: g.Pool}] = r
 	}
 	next := chainEpochs{epoch: results}
 	maps.Copy(next, c)
@@ -93,7 +102,7 @@ func (r chainResult) override(cell *wire.EpochCell) {
 	if expected == 0 {
 		return
 	}
-	state := wire.EpochState(epochs.Judge(attested, expected))
+	state := stateOfCell(epochs.Judge(attested, expected), attested, expected)
 	if attested == 0 && cell.State == wire.EpochStatePaused {
 		state = wire.EpochStatePaused
 	}

@@ -33,8 +33,10 @@ type healthEvaluator struct {
 	epoch time.Duration
 	// stateLags is set if this node's state may lack the signatures of a whole epoch.
 	stateLags bool
-	// lastLeaderContact is when this node last heard from a leader, or zero.
-	lastLeaderContact time.Time
+	// lastCurrent is when this node's state was last known to be current, or zero.
+	lastCurrent time.Time
+	// grid is nil if the chain has no epochs yet, or its clock is unknown.
+	grid *gridBuilder
 	// asksLeader allows asking the leader for a key's own results. It is set only if a single key
 	// is evaluated, because a list would cost one request for each key.
 	asksLeader bool
@@ -42,15 +44,23 @@ type healthEvaluator struct {
 	hasPauses bool
 }
 
+// newHealthEvaluator evaluates the given view, or the present state if view is nil.
 func (s *Service) newHealthEvaluator(c *access.Caller, view *fsm.View) *healthEvaluator {
 	age := httpserver.AgeMs(s.node)
+	ov := s.currentOverview(time.Second)
+	if view == nil {
+		view = s.node.View()
+	}
 	e := &healthEvaluator{
-		fullOverview: s.currentOverview(time.Second), service: s, view: view, caller: c, epoch: s.cfg.Epoch,
-		stateLags: age < 0 || age > max(s.cfg.Epoch, electionGrace).Milliseconds(),
+		fullOverview: ov, service: s, view: view, caller: c, epoch: s.cfg.Epoch, grid: s.newGridBuilder(view),
 	}
 	if age >= 0 {
-		e.lastLeaderContact = e.at.Add(-time.Duration(age) * time.Millisecond)
+		e.lastCurrent = e.at.Add(-time.Duration(age) * time.Millisecond)
 	}
+	if e.currentAt.Before(e.lastCurrent) {
+		e.lastCurrent = e.currentAt
+	}
+	e.stateLags = e.at.Sub(e.lastCurrent) > max(s.cfg.Epoch, electionGrace)
 	for range view.Pauses() {
 		e.hasPauses = true
 		break
@@ -61,11 +71,20 @@ func (s *Service) newHealthEvaluator(c *access.Caller, view *fsm.View) *healthEv
 // Health returns the health of the selected objects that the caller sees: pools first, then pods,
 // each sorted by name. The attention items in the result can be up to a second old. A visitor
 // without sign-in sees no object.
-func (s *Service) Health(c access.Caller, f Filter) []wire.ObjectHealth {
+func (s *Service) Health(c access.Caller, f Filter) (list []wire.ObjectHealth) {
 	if c.Role == "" {
 		return nil
 	}
-	e := s.newHealthEvaluator(&c, s.node.View())
+	for _, o := range s.newHealthEvaluator(&c, nil).objects(f) {
+		list = append(list, o.ObjectHealth)
+	}
+	return list
+}
+
+func (e *healthEvaluator) objects(f Filter) []judgedObject {
+	if e.caller.Role == "" {
+		return nil
+	}
 	if f.Key != nil {
 		e.asksLeader = true
 		return e.keyObjects(f.Key)
@@ -73,7 +92,7 @@ func (s *Service) Health(c access.Caller, f Filter) []wire.ObjectHealth {
 	parts := e.podParts(f)
 	list := slices.Concat(e.poolObjects(f, parts), podObjects(parts))
 	isAll := f.Pool == "" && f.Namespace == "" && f.Pod == ""
-	s.healthChanges.fillInSince(list, e.at, isAll && !c.Limited())
+	e.service.healthChanges.fillInSince(list, e.at, isAll && !e.caller.Limited(), e.isStarting || e.stateLags)
 	return list
 }
 
@@ -86,7 +105,7 @@ func (s *Service) HealthOfKey(c access.Caller, view *fsm.View, k *fsmpb.Key) wir
 	return s.newHealthEvaluator(&c, view).keyHealth(k)
 }
 
-func (e *healthEvaluator) keyObjects(pubkey []byte) []wire.ObjectHealth {
+func (e *healthEvaluator) keyObjects(pubkey []byte) []judgedObject {
 	k := e.view.Key(pubkey)
 	if k == nil || !e.listsKey(k) {
 		return nil
@@ -96,8 +115,26 @@ func (e *healthEvaluator) keyObjects(pubkey []byte) []wire.ObjectHealth {
 		Pool:   httpserver.PoolName(e.view.PoolOf(k)),
 		Shared: k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED,
 	}
-	o.LastSigned = e.lastAttested(pubkey)
-	return []wire.ObjectHealth{o}
+	o.LastSigned = e.signedAt(e.lastAttested(pubkey), e.service.cfg.Epochs.KeyAttestedAt(k))
+	judged := judgedObject{ObjectHealth: o}
+	if e.grid != nil {
+		e.worsenByCells(&judged, e.grid.cellsOfKey(e.caller, k))
+	}
+	return []judgedObject{judged}
+}
+
+// signedAt returns the time of the last attestation, given the start of its epoch and the time that
+// the ledger has. The start of the epoch can be minutes too early, so it stands in only for an old
+// attestation.
+func (e *healthEvaluator) signedAt(epochStart, inLedger time.Time) time.Time {
+	switch {
+	case epochStart.IsZero():
+	case !inLedger.Before(epochStart):
+		return inLedger
+	case !e.isRecent(epochStart):
+		return epochStart
+	}
+	return time.Time{}
 }
 
 // listsKey reports whether the caller may list the key, by the same rule as
@@ -122,15 +159,18 @@ func (e *healthEvaluator) worsenByItems(h wire.Health, items []*item) wire.Healt
 		if len(h.Items) < maxPerCode {
 			h.Items = append(h.Items, it.toWire())
 		}
+		if h.MissingKeys == nil {
+			h.MissingKeys = it.keys
+		}
 		state := it.impliedState(stateFromResults)
 		if state.Rank() < h.State.Rank() {
 			h.State = state
-			h.Since = it.since
+			h.Since = it.start()
 			h.Reason = it.title + "."
 		}
 	}
 	if h.State == stateFromResults && stateFromResults.Rank() <= wire.HealthStateDegraded.Rank() && len(items) > 0 {
-		h.Since = cmp.Or(h.Since, items[0].since)
+		h.Since = cmp.Or(h.Since, items[0].start())
 	}
 	h.Since = h.Since.UTC()
 	return h

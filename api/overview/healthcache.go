@@ -80,11 +80,15 @@ func (p recentPauses) lastPauseOf(targets ...*fsmpb.PauseTarget) (last time.Time
 	return last
 }
 
-func (p recentPauses) updated(view *fsm.View, now time.Time, epoch time.Duration) recentPauses {
+// updated adds the present pauses, and those that the audit records show as resumed. A node that has
+// restarted has seen nothing else of the latter.
+func (p recentPauses) updated(view *fsm.View, resumed recentPauses, now time.Time, epoch time.Duration) recentPauses {
 	seen := make(recentPauses)
-	for name, at := range p {
-		if now.Sub(at) < (silentEpochs+1)*epoch {
-			seen[name] = at
+	for _, pauses := range []recentPauses{p, resumed} {
+		for name, at := range pauses {
+			if now.Sub(at) < (silentEpochs+1)*epoch {
+				seen[name] = laterOf(seen[name], at)
+			}
 		}
 	}
 	for pause := range view.Pauses() {
@@ -112,11 +116,14 @@ type stateChange struct {
 }
 
 // fillInSince fills in the missing start times of the objects' states. If the list has all pools
-// and pods, it first records which states have changed.
-func (c *stateChanges) fillInSince(list []wire.ObjectHealth, now time.Time, isComplete bool) {
+// and pods, it first records which states have changed. While the node catches up, it forgets
+// them instead, because what changes then has changed earlier in the cluster.
+func (c *stateChanges) fillInSince(list []judgedObject, now time.Time, isComplete, isCatchingUp bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if isComplete && !now.Before(c.recordedAt) {
+	if isCatchingUp {
+		c.last = nil
+	} else if isComplete && !now.Before(c.recordedAt) {
 		c.record(list, now)
 	}
 	for i := range list {
@@ -128,7 +135,7 @@ func (c *stateChanges) fillInSince(list []wire.ObjectHealth, now time.Time, isCo
 	}
 }
 
-func (c *stateChanges) record(list []wire.ObjectHealth, now time.Time) {
+func (c *stateChanges) record(list []judgedObject, now time.Time) {
 	before := c.last
 	c.last = make(map[objectID]stateChange, len(list))
 	c.recordedAt = now

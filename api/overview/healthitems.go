@@ -1,7 +1,6 @@
 package overview
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -123,12 +122,7 @@ func (e *healthEvaluator) visibleItems(items []*item) (shown []*item) {
 			seen[key] = true
 		}
 	}
-	slices.SortFunc(shown, func(a, b *item) int {
-		return cmp.Or(
-			cmp.Compare(a.kind.Severity(), b.kind.Severity()), a.since.Compare(b.since),
-			cmp.Compare(a.title, b.title), cmp.Compare(a.object, b.object),
-		)
-	})
+	slices.SortFunc(shown, mostUrgentFirst)
 	return shown
 }
 

@@ -53,14 +53,32 @@ func (e *healthEvaluator) keyHealth(k *fsmpb.Key) wire.Health {
 	if pause != nil {
 		items = append(items, new(widePauseItem(pause)))
 	}
-	return e.worsenByItems(e.healthFromResults(r),
+	h := e.worsenByItems(e.healthFromResults(r),
 		slices.Concat(items, e.itemsAffectingKey(k, u, r), e.signerOutageItems(r)))
+	h.MissingKeys = nil
+	return h
+}
+
+// dutiesOfKey returns one key's part of a group that misses duties. The result known is false, and
+// the whole group is returned, if the summary does not say whether the key is failing.
+func dutiesOfKey(g beacon.Group, k *fsmpb.Key) (_ beacon.Group, known bool) {
+	if g.Failing == 0 || g.Attested == 0 || k.GetValidatorStatus() == "" {
+		return g, false
+	}
+	switch own, isKnown := g.Missing.Find(k.GetValidatorIndex()); {
+	case !isKnown:
+		return g, false
+	case own.IsFailing:
+		return beacon.Group{Failing: 1, Why: g.Why}, true
+	}
+	return beacon.Group{Counts: beacon.Counts{Attested: 1}}, true
 }
 
 // narrowToKey replaces the results of a pod or pool that misses duties with the results of the
-// single key, if the leader knows them.
+// single key, if the summary has them or the leader knows them.
 func (e *healthEvaluator) narrowToKey(u *keyUser, k *fsmpb.Key) {
-	if !e.asksLeader || u.onChain.Failing == 0 {
+	u.onChain, u.isSingleKey = dutiesOfKey(u.onChain, k)
+	if u.isSingleKey || !e.asksLeader || u.onChain.Failing == 0 {
 		return
 	}
 	const lastTwo = 0b11

@@ -12,13 +12,14 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/epochs"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
 // podPart is what a pod does in one pool. A pod name has several parts if the pod serves several
 // pools, waits for more keys, or has a successor.
 type podPart struct {
-	wire.ObjectHealth
+	judgedObject
 
 	pool   string
 	serves bool
@@ -61,7 +62,8 @@ func (e *healthEvaluator) newPart(p *fsmpb.Pod, poolID uint32) podPart {
 		Pool:      httpserver.PoolName(pool),
 	}
 	own := []*fsmpb.PauseTarget{fsm.PodInPoolTarget(p, pool), fsm.PodTarget(p)}
-	return podPart{ObjectHealth: o, pool: pool, items: slices.Concat(e.itemsByObject.aboutPod(p), e.pauseItemsOf(own))}
+	items := slices.Concat(e.itemsByObject.aboutPod(p), e.pauseItemsOf(own))
+	return podPart{judgedObject: judgedObject{ObjectHealth: o}, pool: pool, items: items}
 }
 
 func (e *healthEvaluator) requesterPart(r *fsmpb.Request) podPart {
@@ -93,6 +95,7 @@ func (e *healthEvaluator) holderPart(h shares.Holding) podPart {
 	}
 	id := resultsID{pool: h.Pool, pod: h.Pod.FullName(), uid: h.Pod.GetUid(), keys: len(h.Keys), remote: h.Remote}
 	r := e.resultsOfKeys(id, slices.Values(h.Keys), e.keyUserOf(h))
+	part.onDuty = r.onDuty()
 	pause := e.pauseOf(h)
 	r = r.pausedBy(pause)
 	own := e.healthFromResults(r)
@@ -104,15 +107,20 @@ func (e *healthEvaluator) holderPart(h shares.Holding) podPart {
 	case h.Allocation.GetCode() != "":
 		own.Reason += " The pod is terminating."
 	}
+	row := holderOfObject(part.ObjectHealth)
+	if part.Shared {
+		row = epochs.Holder{Pool: part.pool}
+	}
 	// The signing history of a shared key does not say which pod asked for the signature.
 	if !part.Shared || own.State == wire.HealthStateWorking {
-		part.LastSigned = r.lastSigned
-	}
-	if !part.Shared {
-		part.results = r
+		part.LastSigned = e.signedAt(r.lastSigned, e.service.cfg.Epochs.RowAttestedAt(row))
 	}
 	part.Health = e.worsenByItems(own,
 		slices.Concat(part.items, e.itemsByObject.inPod[h.Pod.FullName()], e.itemsAffectingPod(h, r, own)))
+	if !part.Shared {
+		part.results = r
+		e.worsenByCells(&part.judgedObject, e.cellsIfMissed(row))
+	}
 	return part
 }
 
@@ -127,7 +135,7 @@ func (e *healthEvaluator) pauseOf(h shares.Holding) *fsmpb.Pause {
 
 func (e *healthEvaluator) keyUserOf(h shares.Holding) *keyUser {
 	pool := e.view.PoolName(h.Pool)
-	u := &keyUser{remote: h.Remote, since: httpserver.Time(h.SinceWallMs)}
+	u := &keyUser{remote: h.Remote, since: httpserver.Time(e.grants.SinceWallMs(h.Pod, h.SinceWallMs))}
 	if h.Remote {
 		u.since = laterOf(u.since, e.lastPaused.lastPauseOf(fsm.TargetsOfPod(h.Pod, pool)...))
 	}
@@ -144,7 +152,7 @@ func (e *healthEvaluator) keyUserOf(h shares.Holding) *keyUser {
 func (e *healthEvaluator) itemsAffectingPod(h shares.Holding, r keyResults, own wire.Health) []*item {
 	pool := e.view.PoolName(h.Pool)
 	var kinds []*attention.Kind
-	if r.count[outcomeNotActive]+r.count[outcomeExited] < r.keys() {
+	if r.onDuty() > 0 {
 		kinds = append(kinds, attention.PoolStopped)
 	}
 	if e.sourceWait.counts[h.Pod.FullName()].waiting > 0 {
@@ -181,6 +189,8 @@ func (e *healthEvaluator) sharingPodHealth(m *fsmpb.PoolPod, ofKeys wire.Health)
 	record := cmp.Or(e.resultsOf(e.view, pool, m), &shares.Results{})
 	isNew := e.isRecent(laterOf(changed, e.lastPaused.lastPauseOf(fsm.TargetsOfPod(m.GetPod(), pool)...)))
 	switch {
+	case e.stateLags && e.outageItem() == nil:
+		return wire.Health{State: wire.HealthStateUnknown, Reason: notCaughtUp}
 	case m.GetState() == fsmpb.PoolPod_STATE_SILENT:
 		return wire.Health{
 			State:  wire.HealthStateFailing,
@@ -212,22 +222,24 @@ func (e *healthEvaluator) sharingPodHealth(m *fsmpb.PoolPod, ofKeys wire.Health)
 
 // podObjects returns one object for each pod name. The part with the worst health represents the
 // pod, except that a part that serves keys takes precedence over one that does not.
-func podObjects(parts []podPart) (list []wire.ObjectHealth) {
+func podObjects(parts []podPart) (list []judgedObject) {
 	var chosen podPart
 	for i, part := range parts {
 		if i == 0 || part.Namespace != chosen.Namespace || part.Name != chosen.Name {
 			chosen = part
-			list = append(list, part.ObjectHealth)
+			list = append(list, part.judgedObject)
 			continue
 		}
 		keys := chosen.Keys + part.Keys
+		onDuty := chosen.onDuty + part.onDuty
 		signed := laterOf(chosen.LastSigned, part.LastSigned)
 		if part.takesPrecedenceOver(&chosen) {
 			chosen = part
 		}
 		chosen.Keys = keys
+		chosen.onDuty = onDuty
 		chosen.LastSigned = signed
-		list[len(list)-1] = chosen.ObjectHealth
+		list[len(list)-1] = chosen.judgedObject
 	}
 	return list
 }

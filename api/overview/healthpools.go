@@ -13,7 +13,7 @@ import (
 
 // poolObjects returns the selected pools to which the caller has access as a whole. The default
 // pool is listed only if it has pods or attention items, or if the filter names it.
-func (e *healthEvaluator) poolObjects(f Filter, parts []podPart) (list []wire.ObjectHealth) {
+func (e *healthEvaluator) poolObjects(f Filter, parts []podPart) (list []judgedObject) {
 	if f.Namespace != "" || f.Pod != "" {
 		return nil
 	}
@@ -39,13 +39,16 @@ func (e *healthEvaluator) poolObjects(f Filter, parts []podPart) (list []wire.Ob
 	return list
 }
 
-func (e *healthEvaluator) poolHealth(name string, parts []podPart) wire.ObjectHealth {
+func (e *healthEvaluator) poolHealth(name string, parts []podPart) judgedObject {
 	pool := e.view.Pool(name)
 	o := wire.ObjectHealth{Kind: wire.ObjectKindPool, Name: name, Shared: pool.GetSettings().GetCopies() > 0}
+	judged := judgedObject{}
 	var r keyResults
 	if o.Shared {
 		u, pause := e.sharedPoolUser(pool)
 		r = e.resultsOfKeys(resultsID{pool: pool.GetId()}, e.view.SharedKeys(pool.GetId()), u)
+		judged.onDuty = r.onDuty()
+		o.LastSigned = e.signedAt(r.lastSigned, e.service.cfg.Epochs.RowAttestedAt(holderOfObject(o)))
 		r = r.pausedBy(pause)
 	}
 	items := slices.Concat(e.itemsByObject.ofPool[name], e.itemsByObject.inPool[name],
@@ -53,15 +56,19 @@ func (e *healthEvaluator) poolHealth(name string, parts []podPart) wire.ObjectHe
 	for i := range parts {
 		r = r.plus(parts[i].results)
 		items = append(items, parts[i].items...)
+		o.LastSigned = laterOf(o.LastSigned, parts[i].LastSigned)
 	}
 	own := e.healthFromResults(r)
 	if pause := e.view.FirstPause(poolTargets(name)); pause != nil && r.keys() == 0 {
 		own = e.pausedHealth(pause)
 	}
 	o.Keys = r.keys()
-	o.LastSigned = r.lastSigned
 	o.Health = e.worsenByItems(own, append(items, e.signerOutageItems(r)...))
-	return o
+	judged.ObjectHealth = o
+	if o.Shared {
+		e.worsenByCells(&judged, e.cellsIfMissed(holderOfObject(o)))
+	}
+	return judged
 }
 
 func poolTargets(name string) []*fsmpb.PauseTarget {

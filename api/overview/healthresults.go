@@ -14,7 +14,7 @@ import (
 )
 
 // silentEpochs is the number of whole epochs without an attestation after which a key counts as
-// missing its duties. [findSilentKeys] uses the same period.
+// missing its duties. [healthEvaluator.findSilentKeys] uses the same period.
 const silentEpochs = 2
 
 // keyOutcome is what is known about the attestations of one key.
@@ -51,6 +51,11 @@ func (r keyResults) keys() (n int) {
 		n += count
 	}
 	return n
+}
+
+// onDuty counts the keys, apart from those that are known to have no duties.
+func (r keyResults) onDuty() int {
+	return r.keys() - r.count[outcomeNotActive] - r.count[outcomeExited]
 }
 
 func (r keyResults) plus(other keyResults) keyResults {
@@ -125,6 +130,14 @@ func (e *healthEvaluator) lastAttested(pubkey []byte) time.Time {
 	return e.genesis.Add(time.Duration(a.GetTarget()) * e.epoch).UTC() //nolint:gosec // a past epoch
 }
 
+// firstMissOf returns the end of the epoch of a key's last attestation, or zero if it has none.
+func (e *healthEvaluator) firstMissOf(pubkey []byte) time.Time {
+	if last := e.lastAttested(pubkey); !last.IsZero() {
+		return last.Add(e.epoch)
+	}
+	return time.Time{}
+}
+
 // isRecent reports whether fewer than silentEpochs whole epochs have passed since the epoch of t.
 func (e *healthEvaluator) isRecent(t time.Time) bool { return e.wasRecent(t, e.at) }
 
@@ -165,7 +178,7 @@ func (e *healthEvaluator) resultOf(k *fsmpb.Key, u *keyUser) (r keyResults) {
 
 func (e *healthEvaluator) outcomeOf(k *fsmpb.Key, u *keyUser, signed time.Time, isNew bool) keyOutcome {
 	status := k.GetValidatorStatus()
-	g := u.onChain
+	g, _ := dutiesOfKey(u.onChain, k)
 	switch {
 	case fsm.HasExited(k):
 		return outcomeExited
@@ -181,7 +194,7 @@ func (e *healthEvaluator) outcomeOf(k *fsmpb.Key, u *keyUser, signed time.Time, 
 		return e.outcomeInKeystore(g, isNew)
 	case isNew, signed.IsZero() && e.readsChain():
 		return outcomeStarting
-	case !signed.IsZero() && !e.lastLeaderContact.IsZero() && !e.wasRecent(signed, e.lastLeaderContact):
+	case !signed.IsZero() && !e.lastCurrent.IsZero() && !e.wasRecent(signed, e.lastCurrent):
 		return outcomeMissing // The key had stopped while this node was still up to date.
 	case e.stateLags, e.epoch == 0:
 		return outcomeUnseen
@@ -247,13 +260,15 @@ func (e *healthEvaluator) missingChainText() string {
 	return " Only signatures are known: the cluster does not see whether they reach the chain."
 }
 
+const notCaughtUp = "This node has not caught up with the leader."
+
 func (e *healthEvaluator) whyUnknown(r keyResults) string {
 	switch {
 	case r.count[outcomeUnseen] == 0:
 		return r.sentence(outcomeNeverSigned) +
 			" The cluster sees no duties on the chain, so it cannot tell whether any are missed."
 	case e.stateLags:
-		return "This node has not caught up with the leader."
+		return notCaughtUp
 	case e.readsChain():
 		return r.sentence(outcomeUnseen) + " The cluster does not see what is signed with keystores."
 	}
@@ -277,6 +292,8 @@ func (r keyResults) sentence(o keyOutcome) string {
 	switch {
 	case r.keys() == 1:
 		return "Its validator " + outcomePhrases[o][0] + "."
+	case n == r.keys() && n == 2:
+		return "Both validators " + outcomePhrases[o][1] + "."
 	case n == r.keys():
 		return fmt.Sprintf("All %d validators %s.", n, outcomePhrases[o][1])
 	}

@@ -27,6 +27,14 @@ type auditHistory struct {
 	// leaders lists past leaders, newest first. Their names are not filled in.
 	leaders []wire.Leadership
 	events  []item
+	// resumed has the pauses that have ended since the last call of takeResumed.
+	resumed recentPauses
+}
+
+func (h *auditHistory) takeResumed() recentPauses {
+	resumed := h.resumed
+	h.resumed = nil
+	return resumed
 }
 
 func (h *auditHistory) read(view *fsm.View, now time.Time) {
@@ -46,6 +54,11 @@ func (h *auditHistory) read(view *fsm.View, now time.Time) {
 				Since: httpserver.Time(a.GetWallMs()),
 			}
 			h.leaders = slices.Insert(h.leaders[:min(len(h.leaders), maxLeaders-1)], 0, l)
+		case auditaction.SigningResume:
+			if h.resumed == nil {
+				h.resumed = make(recentPauses)
+			}
+			h.resumed[a.GetObject()] = httpserver.Time(a.GetWallMs())
 		case auditaction.KeyRetire:
 			h.events = append(h.events, retirementItems(view, a)...)
 		case auditaction.StakeIgnored:

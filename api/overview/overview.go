@@ -53,6 +53,9 @@ type Config struct {
 	// chain.
 	Epochs    *epochs.Ledger
 	KeyEpochs KeyEpochs
+	// IsCurrent reports whether this node's state has caught up with the leader's. Contact with the
+	// leader does not prove that. It is nil if the state is not replicated.
+	IsCurrent func() bool
 	// Gloas is the published time of the Gloas fork on a public network. It is configured here
 	// because an outdated beacon node does not know that time.
 	Gloas time.Time
@@ -72,7 +75,7 @@ type Service struct {
 	recipients beacon.RecipientChanges
 	// firstSeen records when this node first noticed each problem on the attention list. That time
 	// is shown as the start of the problem if the replicated state does not say when it began.
-	firstSeen map[itemKey]time.Time
+	firstSeen map[itemKey]sighting
 
 	resultsCache  resultsCache
 	healthChanges stateChanges
@@ -82,6 +85,7 @@ type Service struct {
 // it, so it is never modified once it is complete.
 type fullOverview struct {
 	*stateScan
+	progress
 	at      time.Time
 	nodeID  string
 	unused  wire.Unused
@@ -105,6 +109,7 @@ type fullOverview struct {
 	items         []item
 	itemsByObject itemIndex
 	lastPaused    recentPauses
+	grants        beacon.Grants
 	// resultsReuse is how long the cached results of pods and pools stay valid. In a small cluster
 	// it is zero or negative, so nothing is cached.
 	resultsReuse time.Duration
@@ -158,9 +163,12 @@ func (s *Service) currentOverview(maxAge time.Duration) *fullOverview {
 	if now.Sub(s.last.at) < maxAge {
 		return s.last
 	}
+	caughtUp := s.last.updated(s.cfg.IsCurrent, now) // It must be asked before the state is read.
 	view := s.node.View()
 	status := s.node.Status()
 	next := &fullOverview{
+		progress:  caughtUp,
+		grants:    s.last.grants.Updated(view),
 		stateScan: s.last.stateScan,
 		at:        now,
 		nodeID:    status.NodeID,
@@ -168,14 +176,14 @@ func (s *Service) currentOverview(maxAge time.Duration) *fullOverview {
 		genesis:   s.cfg.Genesis,
 	}
 	next.unused = s.Unused(view)
-	next.lastPaused = s.last.lastPaused.updated(view, now, s.cfg.Epoch)
+	s.history.read(view, now)
+	next.lastPaused = s.last.lastPaused.updated(view, s.history.takeResumed(), now, s.cfg.Epoch)
 	chainItems := s.addChainSummary(next, view)
 	facts := &causeFacts{fullOverview: next, view: view, epoch: s.cfg.Epoch, lastOutage: &s.outage}
 	if next.isOutdated(view, now) {
 		next.stateScan = scanState(view, s.shares, next.outlook.Finality, now)
 		next.scanItems = facts.dropImpossibleItems(next.scanItems)
 	}
-	s.history.read(view, now)
 	next.recipientChanged = s.recipients.Latest(view, now)
 	next.gloas = s.gloasDate(next.outlook)
 	next.cluster = clusterFigures(view, status, next.reports)
@@ -199,7 +207,7 @@ func (s *Service) currentOverview(maxAge time.Duration) *fullOverview {
 		next.standstillItems(view, s.cfg.Epoch), next.sourceWait.items(), next.resetItems(),
 		next.keystoreSourceItems(view, s.cfg.Epoch),
 	)
-	next.items = s.itemsPastGrace(now, facts.dropImpossibleItems(items))
+	next.items = s.itemsPastGrace(now, next.isStarting, facts.dropImpossibleItems(items))
 	s.outage.record(next.outageItem(), now)
 	facts.applyCauses(causes)
 	next.itemsByObject = next.indexItems(view)
@@ -246,11 +254,14 @@ func (s *Service) Overview(c access.Caller) wire.Overview {
 	o.SigningRefusals = slices.DeleteFunc(last.refusals(), func(r wire.SigningRefusals) bool {
 		return !c.Sees(r.Namespace, r.Pod)
 	})
-	o.Keys.BrokenPods = min(o.Keys.Pods, failingPods(s.Health(c, Filter{})))
+	e := s.newHealthEvaluator(&c, nil)
+	objects := e.objects(Filter{})
+	o.Keys.BrokenPods = min(o.Keys.Pods, failingPods(objects))
 	o.Deposits.Queue = last.queueFigures(&c)
 	o.Chain = last.chainFigures()
 	o.ChainDuties = last.chainDuties(view, &c)
-	o.Grid = s.Grid(c, Filter{}, overviewRows)
+	o.Grid, o.Validators = e.gridOf(objects, nil, overviewRows)
+	o.Validators.Concern = e.validatorConcern(objects)
 	o.Notes = last.poolNotes(o.Keys.Pools)
 	if o.Keys.Pods > 0 {
 		o.Notes = append(o.Notes, last.gloasNotes(view, &c)...)

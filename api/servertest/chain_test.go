@@ -72,9 +72,9 @@ func TestBlocksRaiseItemsAboutPoolsSyncDutiesAndFees(t *testing.T) {
 				},
 			},
 		})
-		items := h.requireAttention("block-paid-elsewhere pool-stopped duties-missed")
-		require.Equal(h, "ns/greedy pays fees to another address", items[0].Title)
-		require.Regexp(h, "slot 77.*0xBAD.*0x600D", items[0].Text)
+		items := h.requireAttention("pool-stopped block-paid-elsewhere duties-missed")
+		require.Equal(h, "ns/greedy pays fees to another address", items[1].Title)
+		require.Regexp(h, "slot 77.*0xBAD.*0x600D", items[1].Text)
 		require.Contains(h, items[2].Text, "24 of its 26 sync committee messages")
 		d := h.overview().ChainDuties
 		require.Equal(h, 2, d.UnreadEpochs)

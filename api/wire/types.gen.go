@@ -1922,9 +1922,6 @@ type AttentionItem struct {
 	// Command A shell command for the action.
 	Command string `json:"command,omitempty,omitzero"`
 
-	// Keys The first three public keys that miss their attestations.
-	Keys []string `json:"keys,omitempty,omitzero"`
-
 	// Object NAMESPACE/POD, PROJECT/CLOUD, PROVIDER/CLUSTER, a node ID or an account; absent for the whole cluster.
 	Object   string   `json:"object,omitempty,omitzero"`
 	Severity Severity `json:"severity"`

@@ -33,6 +33,7 @@ func (o *options) addOverview(c *components, d deposits.Config) {
 		}, c.memberTransport),
 		Epochs:      c.epochLedger,
 		KeyEpochs:   func(index uint64) beacon.RecentDuties { return c.dutyWatcher.Recent(index) },
+		IsCurrent:   func() bool { return c.freshness.Current() },
 		LearnBackup: c.learnBackup,
 		Gloas:       execution.GloasTime(o.deposits.network),
 	}

@@ -19,6 +19,12 @@ type (
 	Holder = watcher.Holder
 	// Group has the duties of a pod or a pool in one epoch.
 	Group = watcher.Group
+	// Missing says which keys of a [Group] miss their attestations.
+	Missing = watcher.Missing
+	// MissingKey is one of these keys.
+	MissingKey = watcher.MissingKey
+	// Grants knows since when pods have had their keys.
+	Grants = watcher.Grants
 	// KeyDuties are the duties of one validator.
 	KeyDuties = watcher.KeyDuties
 	// RecentDuties has a validator's results in the latest epochs.
@@ -69,6 +75,9 @@ const (
 	WhyChain      = watcher.WhyChain
 	WhyBuilder    = watcher.WhyBuilder
 )
+
+// NamedKeys is the number of failing keys that are named by their public keys.
+const NamedKeys = watcher.NamedKeys
 
 // ForkNotice is how long in advance a fork is announced.
 const ForkNotice = watcher.ForkNotice

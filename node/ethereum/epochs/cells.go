@@ -71,11 +71,8 @@ func (l *Ledger) Key(view *fsm.View, k *fsmpb.Key, first int64, now time.Time) [
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if int(k.GetOrdinal()) >= len(l.keys) {
+	if !l.hasRecordOf(k) {
 		return nil
-	}
-	if own := l.view.Key(k.GetPubkey()); own == nil || own.GetOrdinal() != k.GetOrdinal() {
-		return nil // A restore has changed the keys, and the ledger has not seen it yet.
 	}
 	cells := l.cells(first, now, view.IsWithSigner(k), l.keys[k.GetOrdinal()].countsIn)
 	for i := range cells {
@@ -85,6 +82,52 @@ func (l *Ledger) Key(view *fsm.View, k *fsmpb.Key, first int64, now time.Time) [
 		}
 	}
 	return cells
+}
+
+// hasRecordOf is also false if a restore has changed the keys, and the ledger has not seen it yet.
+func (l *Ledger) hasRecordOf(k *fsmpb.Key) bool {
+	if int(k.GetOrdinal()) >= len(l.keys) {
+		return false
+	}
+	own := l.view.Key(k.GetPubkey())
+	return own != nil && own.GetOrdinal() == k.GetOrdinal()
+}
+
+// RowAttestedAt returns when the last attestation for a pod or a shared pool was signed, or the
+// zero time if the ledger has seen none.
+func (l *Ledger) RowAttestedAt(h Holder) time.Time {
+	if l == nil {
+		return time.Time{}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var last int64
+	if r := l.rows[h]; r != nil {
+		for i := range r.counts {
+			last = max(last, r.counts[i].attestedAt)
+		}
+	}
+	return timeOrZero(last)
+}
+
+// KeyAttestedAt is like [Ledger.RowAttestedAt] for one key.
+func (l *Ledger) KeyAttestedAt(k *fsmpb.Key) time.Time {
+	if l == nil {
+		return time.Time{}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.hasRecordOf(k) {
+		return time.Time{}
+	}
+	return timeOrZero(l.keys[k.GetOrdinal()].attestedAt)
+}
+
+func timeOrZero(unix int64) time.Time {
+	if unix <= 0 {
+		return time.Time{}
+	}
+	return time.Unix(unix, 0).UTC()
 }
 
 func (k *keyRecord) countsIn(epoch int64) counts {

@@ -91,6 +91,8 @@ type keyRecord struct {
 	// nextBlock is the slot after the key's last block. It keeps a repeated decision from being
 	// counted twice.
 	nextBlock uint64
+	// attestedAt is when its last attestation was signed, in Unix seconds.
+	attestedAt int64
 	// keyStatus dates from the start of the current epoch.
 	keyStatus
 }
@@ -108,6 +110,8 @@ type counts struct {
 	// keys counts the keys that the row had at the epoch's end. stopped counts how many of these
 	// keys were paused, whether or not they had to attest.
 	keys, stopped int32
+	// attestedAt is when the epoch's last attestation was signed, in Unix seconds.
+	attestedAt int64
 }
 
 // signature is an allowed attestation, or an allowed block of a slot.
@@ -117,6 +121,7 @@ type signature struct {
 	epoch   int64
 	isBlock bool
 	slot    uint64
+	at      time.Time
 }
 
 // New returns an empty ledger.
@@ -204,7 +209,7 @@ func (l *Ledger) setView(view *fsm.View) {
 
 func (l *Ledger) readDecisions(c *fsmpb.DecideSignatures, decisions fsm.SignatureDecisions) {
 	for _, r := range c.GetRequests() {
-		s := signature{isBlock: r.GetBlock() != nil, slot: r.GetBlock().GetSlot()}
+		s := signature{isBlock: r.GetBlock() != nil, slot: r.GetBlock().GetSlot(), at: l.logTime}
 		s.epoch = int64(max(s.slot, r.GetAttestationSlot()) / c.GetSlotsPerEpoch()) //nolint:gosec // fsm limits it
 		for _, signer := range r.GetSigners() {
 			for _, pubkey := range signer.GetPubkeys() {
@@ -265,7 +270,10 @@ func (l *Ledger) addAttestation(k *keyRecord, s signature) {
 		return
 	}
 	k.signed |= bit(s.epoch)
-	l.row(s.by).counts[ringIndex(s.epoch)].signed++
+	k.attestedAt = s.at.Unix()
+	c := &l.row(s.by).counts[ringIndex(s.epoch)]
+	c.signed++
+	c.attestedAt = k.attestedAt
 	if s.epoch < l.current {
 		k.undoCount(s.epoch)
 	}

@@ -79,6 +79,8 @@ type epochTally struct {
 	// were last published. The map keys has the new counts, which include this epoch.
 	before, keys map[uint64]KeyDuties
 	pods         map[Holder]*podTally
+	// earlier is the last summary. It is empty if there is none.
+	earlier *Summary
 	// isConclusive has the slots whose votes are evaluated.
 	isConclusive map[uint64]bool
 	shared       results.Epoch
@@ -87,6 +89,9 @@ type epochTally struct {
 type podTally struct {
 	Group
 
+	// earlier is the group in the last summary.
+	earlier Group
+	misses  []miss
 	reasons map[string]int
 	votes   results.VoteCounts
 	// unexcused counts the missed attestations for which [isExcused] is false. stopped
@@ -98,6 +103,7 @@ type podTally struct {
 
 func (w *Watcher) newEpochTally(view *fsm.View, r *epochRecord) *epochTally {
 	w.past.read(view)
+	w.past.grants = w.past.grants.Updated(view)
 	w.past.forgetBefore(w.clock.StartOf(r.epoch).Add(-SettlingEpochs * w.clock.Epoch()))
 	t := &epochTally{
 		epochRecord: r,
@@ -106,9 +112,8 @@ func (w *Watcher) newEpochTally(view *fsm.View, r *epochRecord) *epochTally {
 		pods:        make(map[Holder]*podTally),
 		shared:      results.Epoch{Number: r.epoch, Votes: make(map[uint32][]results.KeyVote)},
 	}
-	if s := w.Summary(); s != nil {
-		t.outages = s.Outages
-	}
+	t.earlier = cmp.Or(w.Summary(), &Summary{})
+	t.outages = t.earlier.Outages
 	if before := w.keys.Load(); before != nil {
 		t.before = *before
 	}
@@ -122,7 +127,8 @@ func (t *epochTally) heldSince(k *fsmpb.Key) (wallMs int64, settled bool) {
 	if k.GetState() != fsmpb.KeyState_KEY_STATE_HELD {
 		return 0, true
 	}
-	wallMs = t.view.Allocation(k.GetHolder().GetNamespace(), k.GetHolder().GetName()).GetSinceWallMs()
+	a := t.view.Allocation(k.GetHolder().GetNamespace(), k.GetHolder().GetName())
+	wallMs = t.past.grants.SinceWallMs(a.GetPod(), a.GetSinceWallMs())
 	return wallMs, wallMs <= t.clock.StartOf(t.epoch).UnixMilli()
 }
 
@@ -133,7 +139,7 @@ func (t *epochTally) podOf(k *fsmpb.Key, slot uint64) *podTally {
 		h = Holder{Pool: h.Pool}
 	}
 	if t.pods[h] == nil {
-		t.pods[h] = &podTally{Group: Group{Holder: h}, reasons: make(map[string]int)}
+		t.pods[h] = &podTally{Group: Group{Holder: h}, earlier: t.earlierGroup(h), reasons: make(map[string]int)}
 	}
 	return t.pods[h]
 }
@@ -173,15 +179,7 @@ func (t *epochTally) addAttestation(k *fsmpb.Key) {
 	before := t.before[index]
 	d := t.keys[index]
 	d.Why = t.whyMissed(k, slot)
-	d.MissedInRow = 1
-	if before.Epoch+1 == t.epoch && before.since == d.since {
-		d.MissedInRow += before.MissedInRow
-		d.unexcusedMisses = before.unexcusedMisses
-	}
-	d.unexcusedMisses++
-	if isExcused(d.Why) || d.Why == WhyUnassigned {
-		d.unexcusedMisses = 0
-	}
+	t.continueStreak(&d, before, pod.earlier.missesOf(index))
 	t.keys[index] = d
 	pod.reasons[d.Why]++
 	if isExcused(d.Why) {
@@ -199,8 +197,11 @@ func (t *epochTally) addAttestation(k *fsmpb.Key) {
 		pod.stopped++
 	}
 	// A quarantined key does not count as failing, because it is meant to miss epochs.
-	if d.MissedInRow > 1 && !isExcused(before.Why) && k.GetState() != fsmpb.KeyState_KEY_STATE_RESTING {
-		pod.Failing++
+	if k.GetState() != fsmpb.KeyState_KEY_STATE_RESTING {
+		pod.misses = append(pod.misses, miss{
+			key: k, epochs: d.blamedInRow, isStartKnown: d.isStartKnown,
+			wasNotSigned: isNotSigned(d.Why) || isNotSigned(before.Why),
+		})
 	}
 	pod.overdue = pod.overdue || d.unexcusedMisses >= startEpochs
 }
@@ -268,9 +269,7 @@ func (t *epochTally) groups() (pools, pods []Group) {
 				p.Why = why
 			}
 		}
-		if p.Pod != "" && p.Attested == 0 && (p.unexcused > missedDutyThreshold || p.Why == WhyNotSigned) {
-			p.Failing = p.unexcused
-		}
+		t.findFailing(p)
 		pods = append(pods, p.Group)
 		if byPool[p.Pool] == nil {
 			byPool[p.Pool] = &podTally{Group: Group{Holder: Holder{Pool: p.Pool}}}

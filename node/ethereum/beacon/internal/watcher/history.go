@@ -33,6 +33,8 @@ type auditHistory struct {
 	// key's moves between pools. Both are keyed by the public key's bytes.
 	freed map[string]time.Time
 	moves map[string][]move
+
+	grants Grants
 }
 
 // recipient is a fee recipient of a pool, and the time when it was set. The address is in hex, and

@@ -62,13 +62,16 @@ type Group struct {
 	Holder
 	Counts
 
-	// Failing counts the keys that missed their attestation in both this epoch and the previous
-	// one. Misses due to a pause, a restore or a cluster outage do not count.
+	// Failing counts the keys that missed more attestations in a row than chance explains. Misses
+	// due to a pause, a restore or a cluster outage do not count. It takes three misses, or two if
+	// the remote signer did not sign or if other keys of the group miss too.
 	//
 	// If a whole pod seems to be down, its keys count after a single miss. A pod seems down if none
 	// of its keys attested, and either it has more than missedDutyThreshold misses or their most
 	// frequent reason is WhyNotSigned.
 	Failing int64 `json:"failing,omitempty"`
+	// Missing is nil in the sum of a pool, and if no key is failing or has missed two epochs.
+	Missing *Missing `json:"missing,omitempty"`
 	// FailingSync counts the keys that missed most of their sync messages, apart from pauses,
 	// restores and outages.
 	FailingSync int64 `json:"failingSync,omitempty"`
@@ -103,7 +106,11 @@ type KeyDuties struct {
 	// unexcusedMisses counts the latest misses in a row during which a pod had the key and
 	// [isExcused] was false.
 	unexcusedMisses int
-	recent          RecentDuties
+	// blamedInRow is like unexcusedMisses, but includes misses without a pod.
+	blamedInRow int64
+	// isStartKnown is true if the epoch before the misses in a row was read.
+	isStartKnown bool
+	recent       RecentDuties
 }
 
 // Proposal is a block that a validator has or had to propose.
