@@ -25,8 +25,11 @@ type Found struct {
 	PublicKey validator.PublicKey
 	// Share means that this is a part of a distributed validator's key, and cannot validate alone.
 	Share bool
-	// Disabled means that the validator client was configured not to use the key.
+	// Disabled means that the validator client or signer was configured not to use the key.
 	Disabled bool
+	// NotLoaded is set if the only cause of Disabled is that Web3Signer would not load this file. It
+	// says why. Web3Signer may still load the same key from another file.
+	NotLoaded string
 
 	key *finder.Key
 }
@@ -40,6 +43,8 @@ type Skipped struct {
 	// Unavailable means that the file refers to keys, or may contain keys, that cannot be read.
 	// These keys are in a remote signer, a vault, a missing file or an encrypted archive.
 	Unavailable bool
+	// SecretsManager means that the file holds no key, but says that a secrets manager has some.
+	SecretsManager bool
 	// PublicKey is the public key that the entry states, or zero if it states none.
 	PublicKey validator.PublicKey
 }
@@ -84,8 +89,11 @@ func Find(ctx context.Context, path string, progress func(done, total int)) (Inv
 			File:      key.Name,
 			PublicKey: key.PublicKey,
 			Share:     key.Share,
-			Disabled:  key.Disabled,
+			Disabled:  key.Disabled || key.NotLoaded != "",
 			key:       key,
+		}
+		if !key.Disabled {
+			all.Found[i].NotLoaded = key.NotLoaded
 		}
 		if passwords := slices.Concat(key.Configured, key.Nearby); len(passwords) > 0 {
 			all.Found[i].PasswordFile = passwords[0].Name
@@ -95,6 +103,7 @@ func Find(ctx context.Context, path string, progress func(done, total int)) (Inv
 		all.Skipped[i] = Skipped{
 			File: other.Name, Reason: other.Reason, PublicKey: other.PublicKey,
 			Damaged: other.Kind == finder.Damaged, Unavailable: other.Kind == finder.Unavailable,
+			SecretsManager: other.Reason == finder.ReasonSecretsManager,
 		}
 	}
 	for _, source := range result.Histories {

@@ -35,7 +35,9 @@ back into their former pool, unless --pool names another.
 
 Slashing protection in the interchange format of validator clients (EIP-3076) is imported
 with the keys. It is read from --slashing-protection, or else from all such files in the
-given folder or archive. Export it after you stopped the old validators.
+given folder or archive. Export it after you stopped the old validators. The report names
+the validators that signed in its last 256 epochs, but are neither in the import nor in the
+cluster. They do not change the exit code: find their keys before you clear the old machine.
 
 Imported keys are in quarantine: their old validators may still sign, and a key that signs
 in two places is slashed. Stop those validators permanently, delete their keystores, and
@@ -110,6 +112,9 @@ func (f *importFlags) run(cmd *cobra.Command, a *kit.App, path string) (err erro
 	err = r.importAll(ctx, files)
 	r.meter.Close()
 	report := newImportReport(r.rows, r.histories.files)
+	if err == nil {
+		report.LeftBehind = r.leftBehind()
+	}
 	printErr := f.Print(cmd.OutOrStdout(), report, report.table)
 	if err == nil {
 		r.warnOfImported(ctx, cmd)

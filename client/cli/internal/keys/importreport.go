@@ -35,6 +35,8 @@ type importRow struct {
 	Reason    string `json:"reason,omitempty"`
 	NoDeposit bool   `json:"noDeposit,omitempty"`
 	Disabled  bool   `json:"disabled,omitempty"`
+	// SecretsManager is true for a skipped file that points to a secrets manager.
+	SecretsManager bool `json:"secretsManager,omitempty"`
 	// NoHistory is true if the import stores no past signature for the key, so the key gets no
 	// slashing protection from it.
 	NoHistory bool `json:"noHistory,omitempty"`
@@ -58,6 +60,9 @@ type ImportReport struct {
 	Counts map[string]int `json:"counts"`
 	// SlashingProtection has the result for each slashing protection file.
 	SlashingProtection []ImportedProtection `json:"slashingProtection,omitempty"`
+	// LeftBehind lists the validators that signed recently, but are neither in the import nor in
+	// use in the cluster.
+	LeftBehind []leftBehind `json:"leftBehind,omitempty"`
 }
 
 func newImportReport(rows []importRow, protection []ImportedProtection) ImportReport {
@@ -99,6 +104,7 @@ func (r ImportReport) table(g *kit.Grid) {
 		file.notes(g)
 	}
 	r.warnings(g)
+	r.warnOfKeysElsewhere(g)
 }
 
 func (r ImportReport) warnings(g *kit.Grid) {

@@ -37,6 +37,9 @@ type importRows struct {
 	// refusedKeys maps the index of a refused row to the public key that its file claims to
 	// contain. The refusal is dropped if another file or the cluster has that key.
 	refusedKeys map[int]validator.PublicKey
+	// notLoaded says, for each key, why Web3Signer would not load it. The text is empty if it would
+	// load any of the key's files.
+	notLoaded map[validator.PublicKey]string
 	// opener must be zeroed after the last batch.
 	opener keystore.Opener
 }
@@ -57,6 +60,7 @@ func newImportRows(files keystore.Inventory, known map[validator.PublicKey]known
 		firstRow:    map[validator.PublicKey]int{},
 		claims:      map[validator.PublicKey]int{},
 		refusedKeys: map[int]validator.PublicKey{},
+		notLoaded:   map[validator.PublicKey]string{},
 	}
 	for _, one := range files.Found {
 		r.claims[one.PublicKey]++
@@ -124,7 +128,10 @@ func (r *importRows) add(found keystore.Found, entry keystore.Entry) (key batchK
 	if isFirst {
 		r.firstRow[key.public] = key.row
 	}
-	if found.Disabled {
+	if isFirst || found.NotLoaded == "" {
+		r.notLoaded[key.public] = found.NotLoaded
+	}
+	if found.Disabled && found.NotLoaded == "" {
 		row.Disabled = true
 		row.remark("disabled in the old client")
 	}
@@ -185,9 +192,12 @@ func (r *importRows) finish(skipped []keystore.Skipped) (known []batchKey) {
 		if one.Damaged || one.Unavailable {
 			r.refuse(one.File, one.PublicKey, one.Reason, one.Damaged)
 		} else {
-			r.rows = append(r.rows, importRow{Result: resultSkipped, File: one.File, Reason: one.Reason})
+			r.rows = append(r.rows, importRow{
+				Result: resultSkipped, File: one.File, Reason: one.Reason, SecretsManager: one.SecretsManager,
+			})
 		}
 	}
+	r.markNotLoaded()
 	for i, refused := range r.rows {
 		key, statesKey := r.refusedKeys[i]
 		if !statesKey {
@@ -204,6 +214,18 @@ func (r *importRows) finish(skipped []keystore.Skipped) (known []batchKey) {
 		}
 	}
 	return known
+}
+
+// markNotLoaded warns of the keys that Web3Signer would load from none of their files. A backup
+// copy of a file that it loads is therefore no cause for a warning.
+func (r *importRows) markNotLoaded() {
+	for key, reason := range r.notLoaded {
+		if reason != "" {
+			row := &r.rows[r.firstRow[key]]
+			row.Disabled = true
+			row.remark("disabled: Web3Signer would not load it, because " + reason)
+		}
+	}
 }
 
 // refusal returns an error if a file or key was rejected, or if no key was found.

@@ -17,11 +17,6 @@ const (
 
 var noKey validator.PublicKey
 
-// vaults are the Web3Signer key types whose secrets are in a vault or HSM instead of a file.
-var vaults = []string{
-	"hashicorp", "azure-secret", "azure-key", "aws-secret", "aws-kms", "yubihsm", "yubihsm2", "interlock",
-}
-
 // recognizeConfiguration handles objects that describe keys without containing a keystore, such as
 // an entry that says where a key is. It reports whether it recognized the object.
 func (d *document) recognizeConfiguration(o object) bool {
@@ -64,37 +59,6 @@ func (d *document) addLighthouseEntry(o object) {
 		keystore: o.text("voting_keystore_path"), passwordFile: o.text("voting_keystore_password_path"),
 		passwords: d.inline(o.get("voting_keystore_password")), disabled: strings.EqualFold(o.text("enabled"), "false"),
 	})
-}
-
-// isWeb3Signer reports whether the object is a key configuration of Web3Signer. It also accepts
-// mistyped and future types.
-func isWeb3Signer(o object) bool {
-	kind := o.text("type")
-	namesKey := kind != "" && o.has("keystoreFile", "privateKey")
-	return kind == "file-raw" || kind == "file-keystore" || slices.Contains(vaults, kind) ||
-		strings.EqualFold(o.text("keyType"), "BLS") || namesKey
-}
-
-func (d *document) addWeb3SignerEntry(o object) {
-	name := d.nextEntryName()
-	kind := o.text("type")
-	switch {
-	case strings.EqualFold(o.text("keyType"), "SECP256K1"):
-		d.addOther(name, Harmless, "SECP256K1: an Ethereum account, not a validator key")
-	case kind == "file-raw":
-		d.Keys = append(d.Keys, &Key{Source: inMemory(name, []byte(o.text("privateKey"))), Format: Raw})
-	case kind == "file-keystore":
-		d.references = append(d.references, reference{
-			name:         name,
-			file:         d.file.Name,
-			keystore:     o.text("keystoreFile"),
-			passwordFile: o.text("keystorePasswordFile"),
-		})
-	case slices.Contains(vaults, kind):
-		d.addOther(name, Unavailable, "the key is in a vault or HSM ("+kind+"): export it as a keystore")
-	default:
-		d.addOther(name, Unavailable, "unknown type of Web3Signer key: expected file-keystore or file-raw")
-	}
 }
 
 func (d *document) addClusterLock(o object) {

@@ -175,6 +175,8 @@ func (f *finder) examineText(one file, rest io.Reader, head []byte) {
 	case worthParsing && f.examineDocument(one, named, folded):
 	case found.opaque != "":
 		f.addOther(one.Name, Unavailable, found.opaque)
+	case isText && !runtimeName.MatchString(base) && pointsToSecretsManager(folded):
+		f.addOther(one.Name, Harmless, ReasonSecretsManager)
 	default:
 		f.addOther(one.Name, Harmless, reasonNoKey)
 	}

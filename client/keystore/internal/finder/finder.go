@@ -65,6 +65,9 @@ type Key struct {
 	Share bool
 	// Disabled means that the validator client was configured not to use the key.
 	Disabled bool
+	// NotLoaded says why Web3Signer would not load this file. It is empty if Web3Signer would, or if
+	// the search found no configuration of Web3Signer.
+	NotLoaded string
 }
 
 // Kind classifies a skipped file by whether it may hold a key that the search could not read.
@@ -116,6 +119,7 @@ type finder struct {
 	expected     map[string][]string
 	readMessages map[string]bool
 
+	web3Signer web3SignerFiles
 	references []reference
 	passwords  map[validator.PublicKey][]Source
 	shares     map[validator.PublicKey]bool
@@ -130,6 +134,7 @@ func newFinder(l limits) *finder {
 		unpacked: unpacked{files: map[string]Source{}, folders: map[string][]string{}},
 		expected: map[string][]string{}, readMessages: map[string]bool{},
 		passwords: map[validator.PublicKey][]Source{}, shares: map[validator.PublicKey]bool{},
+		web3Signer: newWeb3SignerFiles(),
 	}
 }
 
@@ -153,6 +158,7 @@ func (f *finder) find(ctx context.Context, path string, progress func(done, tota
 	}
 	f.readNeighbors()
 	f.followReferences()
+	f.markNotLoaded()
 	f.completeKeys()
 	f.refuseUnread()
 	slices.SortStableFunc(f.Keys, func(a, b *Key) int { return strings.Compare(a.Name, b.Name) })

@@ -18,6 +18,8 @@ type reference struct {
 	passwords              []Source
 	publicKey              validator.PublicKey
 	disabled               bool
+	// ofWeb3Signer is true for an entry of Web3Signer, and false for one of Lighthouse.
+	ofWeb3Signer bool
 	// outside is true if the configuration file is outside the searched path.
 	outside bool
 }
@@ -52,6 +54,7 @@ func (f *finder) followReferences() {
 		for _, key := range keys {
 			key.Configured = addPasswords(key.Configured, ref.passwords...)
 			key.Disabled = key.Disabled || ref.disabled
+			f.web3Signer.addReference(key, ref)
 		}
 		switch {
 		case ref.outside:

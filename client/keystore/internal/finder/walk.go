@@ -44,6 +44,9 @@ func (f *finder) start(ctx context.Context, path string) error {
 	f.root = filepath.Dir(path)
 	f.hasLinks = true
 	source := Source{Name: path}
+	if info.Mode()&fs.ModeNamedPipe != 0 || contains("/dev/fd", path) || path == "/dev/stdin" {
+		f.web3Signer.stream = path
+	}
 	switch {
 	case info.Mode()&fs.ModeNamedPipe != 0:
 		data, err := source.Bytes(int(f.limits.unpacked))
