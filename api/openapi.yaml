@@ -4678,6 +4678,7 @@ components:
         returned: {type: boolean, description: "The key was retired, and imported again."}
         reimportable: {type: boolean, description: "The key is retired, and returns if its keystore is imported."}
         restsUntil: {type: string, description: "What ends the quarantine of an imported or adopted key."}
+        quarantineEndsAt: {type: string, format: date-time, description: "Estimate of when that quarantine ends. Absent if time alone does not end it, or if the end is overdue."}
         activeEpoch: {type: integer, format: int64, description: "The key signed in this epoch, after it was confirmed to be stopped. It stays in quarantine."}
         uses: {$ref: "#/components/schemas/KeyUses"}
         assumedSource: {$ref: "#/components/schemas/AssumedSource"}
@@ -6494,6 +6495,17 @@ components:
         brokenPods: {type: integer, description: "Those of them whose health is failing."}
         waitingPods: {type: integer, description: "Pods with a pending request."}
         namespaces: {type: array, items: {$ref: "#/components/schemas/NamespaceFigures"}, description: "The 100 with the most keys, in that order."}
+        quarantine: {$ref: "#/components/schemas/QuarantineFigures"}
+    QuarantineFigures:
+      type: object
+      additionalProperties: false
+      required: [keys]
+      description: "Keys in quarantine that belong to no pod, such as imported ones. Absent if there are none. Limited callers get those of their pools."
+      properties:
+        keys: {type: integer}
+        unconfirmed: {type: integer, description: "Those of them that wait for an operator's confirmation."}
+        delayed: {type: integer, description: "Confirmed keys without an expected end. The key's `restsUntil` says what it waits for."}
+        endsAt: {type: string, format: date-time, description: "Estimate of when the last of the other keys leaves the quarantine."}
     NamespaceFigures:
       type: object
       additionalProperties: false

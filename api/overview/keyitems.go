@@ -111,15 +111,11 @@ func (ov *fullOverview) conflictItems() (items []item) {
 			continue
 		}
 		for _, c := range ov.reports[m.ID].Conflicts {
-			if other, known := pods[c.Namespace+"/"+c.Pod+"/"+c.UID]; known {
-				times := []time.Time{c.First, c.Last, other.First, other.Last}
-				if other.Slashable {
-					c = other
-				}
-				c.First = slices.MinFunc(times, time.Time.Compare)
-				c.Last = slices.MaxFunc(times, time.Time.Compare)
+			pod := c.Namespace + "/" + c.Pod + "/" + c.UID
+			if other, known := pods[pod]; known {
+				c = mergeConflicts(c, other)
 			}
-			pods[c.Namespace+"/"+c.Pod+"/"+c.UID] = c
+			pods[pod] = c
 		}
 	}
 	for _, pod := range slices.Sorted(maps.Keys(pods)) {
@@ -128,6 +124,24 @@ func (ov *fullOverview) conflictItems() (items []item) {
 		}
 	}
 	return items
+}
+
+// mergeConflicts combines two conflicts of one pod. A slashable request hides the other kind and
+// keeps its own time, because the operator searches the logs of that time for the cause.
+func mergeConflicts(a, b Conflict) Conflict {
+	if a.Slashable != b.Slashable {
+		if a.Slashable {
+			return a
+		}
+		return b
+	}
+	if b.First.Before(a.First) {
+		a, b = b, a
+	}
+	if b.Last.After(a.Last) {
+		a.Last = b.Last
+	}
+	return a
 }
 
 func conflictItem(c Conflict) item {

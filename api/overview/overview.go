@@ -49,6 +49,8 @@ type Config struct {
 	// Genesis is the start of the beacon chain, and Epoch is the length of an epoch.
 	Genesis time.Time
 	Epoch   time.Duration
+	// Slot is the length of a slot.
+	Slot time.Duration
 	// Epochs remembers what was signed in the latest epochs, and KeyEpochs what a key did on the
 	// chain.
 	Epochs    *epochs.Ledger
@@ -257,6 +259,7 @@ func (s *Service) Overview(c access.Caller) wire.Overview {
 	e := s.newHealthEvaluator(&c, nil)
 	objects := e.objects(Filter{})
 	o.Keys.BrokenPods = min(o.Keys.Pods, failingPods(objects))
+	o.Keys.Quarantine = last.quarantineFigures(view, &c, s.cfg.clock())
 	o.Deposits.Queue = last.queueFigures(&c)
 	o.Chain = last.chainFigures()
 	o.ChainDuties = last.chainDuties(view, &c)

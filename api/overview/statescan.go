@@ -56,6 +56,8 @@ type stateScan struct {
 	// signedInQuarantine lists, by pool ID, the quarantined keys that signed after an operator had
 	// confirmed that their validator client was stopped.
 	signedInQuarantine map[uint32][]*fsmpb.Key
+	// quarantined lists, by pool ID, the keys in quarantine that belong to no pod.
+	quarantined map[uint32][]*fsmpb.Key
 	// inKeystores counts the keys that pods hold as keystores, by the name of their pool.
 	inKeystores map[string]int
 	sourceWait  sourceWait
@@ -89,7 +91,7 @@ func scanState(view *fsm.View, all *shares.Shares, chain beacon.Finality, now ti
 	sc := &stateScan{
 		scannedAt: now, appliedIndex: view.Meta().GetAppliedIndex(), signedInQuarantine: make(map[uint32][]*fsmpb.Key),
 		namespaces: make(map[string]*namespaceCounts), projects: make(map[string]*wire.CloudFigures),
-		inKeystores: make(map[string]int),
+		inKeystores: make(map[string]int), quarantined: make(map[uint32][]*fsmpb.Key),
 	}
 	sc.countAllocations(view)
 	sc.countShares(view, all)
@@ -175,6 +177,7 @@ func (sc *stateScan) countRequests(view *fsm.View) {
 func (sc *stateScan) countUnconfirmedKeys(view *fsm.View) {
 	for k := range view.QuarantinedWithoutPod() {
 		sc.rows++
+		sc.quarantined[fsm.PoolID(k)] = append(sc.quarantined[fsm.PoolID(k)], k)
 		if fsm.IsQuarantinedSinceImport(k) && k.GetProof() == nil {
 			sc.unconfirmedKeys++
 			if s := k.GetAdopted(); s != nil && s.GetBlockNumber() == 0 {

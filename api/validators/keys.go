@@ -3,11 +3,14 @@ package validators
 import (
 	"iter"
 	"strconv"
+	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
 )
 
 func (s *Service) listKeys(c *httpserver.Call) (httpserver.Answer, error) {
@@ -39,11 +42,14 @@ func (s *Service) listKeys(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(wire.KeyPage{Keys: keys, Counts: visibleState{c}.keyCounts(), NextCursor: next}), nil
 }
 
-// keyWithQueuePosition describes a key with its submitted exit, and with its place in the queue of
-// deposits if it waits there.
+// keyWithQueuePosition describes a key with its submitted exit, the end of its quarantine, and its
+// place in the queue of deposits if it waits there.
 func (s *Service) keyWithQueuePosition(c *httpserver.Call, k *fsmpb.Key) wire.Key {
 	w := keyOf(c, c.View, k)
 	w.Exit = s.exitOf(c.View, k)
+	if fsm.IsQuarantinedWithoutPod(k) {
+		w.QuarantineEndsAt = beacon.QuarantineEnd(c.View, k, clockOf(s.cfg.Chain), time.Now())
+	}
 	if s.cfg.Queued == nil || k.GetValidatorStatus() != "" {
 		return w
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
 )
 
 // Chain has the parameters of the beacon chain for slashing protection.
@@ -20,6 +21,18 @@ type Chain struct {
 	CapellaForkVersion [4]byte
 	SecondsPerSlot     int64
 	SlotsPerEpoch      int64
+}
+
+// clockOf returns the chain's clock, which is zero for a nil chain.
+func clockOf(c *Chain) beacon.Clock {
+	if c == nil {
+		return beacon.Clock{}
+	}
+	return beacon.Clock{
+		Genesis:  c.GenesisTime,
+		Slot:     time.Duration(c.SecondsPerSlot) * time.Second,
+		PerEpoch: uint64(c.SlotsPerEpoch), //nolint:gosec // positive
+	}
 }
 
 // watermarkMargin is a safety margin in slots. A key's low watermark is at least this far after the

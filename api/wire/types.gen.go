@@ -3264,6 +3264,9 @@ type Key struct {
 	Pool   string `json:"pool,omitempty,omitzero"`
 	Pubkey string `json:"pubkey"`
 
+	// QuarantineEndsAt Estimate of when that quarantine ends. Absent if time alone does not end it, or if the end is overdue.
+	QuarantineEndsAt time.Time `json:"quarantineEndsAt,omitempty,omitzero"`
+
 	// Reimportable The key is retired, and returns if its keystore is imported.
 	Reimportable bool `json:"reimportable,omitempty,omitzero"`
 
@@ -3381,6 +3384,9 @@ type KeyFigures struct {
 
 	// Pools Absent if there is only the pool `default`.
 	Pools []Pool `json:"pools,omitempty,omitzero"`
+
+	// Quarantine Keys in quarantine that belong to no pod, such as imported ones. Absent if there are none. Limited callers get those of their pools.
+	Quarantine QuarantineFigures `json:"quarantine,omitempty,omitzero"`
 
 	// WaitingPods Pods with a pending request.
 	WaitingPods int `json:"waitingPods"`
@@ -4459,6 +4465,19 @@ type Proposal struct {
 // PublicKeys defines model for PublicKeys.
 type PublicKeys struct {
 	Pubkeys []string `json:"pubkeys"`
+}
+
+// QuarantineFigures Keys in quarantine that belong to no pod, such as imported ones. Absent if there are none. Limited callers get those of their pools.
+type QuarantineFigures struct {
+	// Delayed Confirmed keys without an expected end. The key's `restsUntil` says what it waits for.
+	Delayed int `json:"delayed,omitempty,omitzero"`
+
+	// EndsAt Estimate of when the last of the other keys leaves the quarantine.
+	EndsAt time.Time `json:"endsAt,omitempty,omitzero"`
+	Keys   int       `json:"keys"`
+
+	// Unconfirmed Those of them that wait for an operator's confirmation.
+	Unconfirmed int `json:"unconfirmed,omitempty,omitzero"`
 }
 
 // QueueFigures Keys without a validator whose deposit waits in the beacon chain's queue. Absent if there are none. Limited callers get those of their pools.

@@ -94,6 +94,8 @@ func (o Overview) validatorCounts() string {
 		parts[0] = fmt.Sprintf("%d of %s", o.Validators.Attested, parts[0])
 	}
 	add(o.Validators.Unknown, "is not known", "are not known")
-	add(int(o.Keys.Counts[string(KeyStateResting)]), "waits in quarantine", "wait in quarantine")
+	quarantined := int(o.Keys.Counts[string(KeyStateResting)])
+	ending := o.Keys.Quarantine.ending(quarantined, o.At)
+	add(quarantined, "waits in quarantine"+ending, "wait in quarantine"+ending)
 	return strings.Join(parts, "; ")
 }

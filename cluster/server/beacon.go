@@ -192,6 +192,7 @@ func (o *options) addWatcher(c *components, chain *validators.Chain) error {
 	}
 	slot := time.Duration(chain.SecondsPerSlot) * time.Second
 	c.overview.Genesis = chain.GenesisTime
+	c.overview.Slot = slot
 	c.overview.Epoch = slot * time.Duration(chain.SlotsPerEpoch)
 	if o.beaconAPI == "" {
 		return nil

@@ -32,6 +32,7 @@ const (
 	ExpiredToken     Code = "expired-token"
 	UnknownKey       Code = "unknown-key"
 	NotHolder        Code = "not-holder"
+	Quarantined      Code = "quarantined"
 	NoShare          Code = "no-share"
 	Invalid          Code = "invalid"
 	Malformed        Code = "malformed"
@@ -120,6 +121,8 @@ var all = []Reason{
 	// The node does not know the key, or does not know that the pod has it.
 	{UnknownKey, Local, "the key does not exist, or belongs to another namespace or pool"},
 	{NotHolder, Local, "the pod does not hold the key"},
+	{Quarantined, Local, "the key is in the pod's pool, but still in " +
+		"[quarantine](../validators/moving-validators.md#move-in). Expected while validators move in"},
 	{NoShare, Local, "its `signer-proxy` cannot join the pool, or the pod has no allocation"},
 
 	// The node is configured for another chain.

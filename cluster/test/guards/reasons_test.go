@@ -73,6 +73,7 @@ var reasons = map[string]row{
 		asksOn, func(c *cluster) answer { return c.pod().signWith(fmt.Sprintf("0x%096x", 0), c.rightVote()) },
 	},
 	"not-holder":    {asksOn, func(c *cluster) answer { return c.pod(otherUID).sign(c.rightVote()) }},
+	"quarantined":   {asksOn, nil},
 	"no-share":      {asksOn, joinUnknownPool},
 	"invalid":       {asksOn, onAnotherChain},
 	"malformed":     {asksOn, func(c *cluster) answer { return c.pod().sign([]byte("{")) }},

@@ -5,12 +5,15 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/watcher"
 )
 
 type (
 	// Watcher follows the blocks, and finds in them what the cluster's validators did.
 	Watcher = watcher.Watcher
+	// Clock converts between times, slots and epochs.
+	Clock = beaconapi.Clock
 	// Summary is what a [Watcher] has found.
 	Summary = watcher.Summary
 	// Counts are duties as the chain recorded them.
@@ -99,3 +102,10 @@ func NewWatcher(cfg Config, genesis time.Time, slot time.Duration, slotsPerEpoch
 
 // HolderOf returns the pool and the pod that have a key now.
 func HolderOf(view *fsm.View, k *fsmpb.Key) Holder { return watcher.HolderOf(view, k) }
+
+// QuarantineEnd estimates when a key that belongs to no pod leaves its quarantine. It returns zero
+// if time alone does not end that, or if the end is overdue. The clock is zero if the chain is
+// unknown.
+func QuarantineEnd(view *fsm.View, k *fsmpb.Key, clock Clock, now time.Time) time.Time {
+	return watcher.QuarantineEnd(view, k, clock, now)
+}

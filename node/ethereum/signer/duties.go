@@ -105,8 +105,8 @@ func (d *dutyStats) recordFailure(now time.Time, f Failure) (sum Refusals, log b
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	// A duty does not count as missed if another pod is responsible for the key, because that pod
-	// may have signed.
-	ofOtherPod := []fsm.Code{fsm.NotHolder, fsm.LostRace, shares.NotInShare, shares.PodFailed}
+	// may have signed. A key in quarantine is meant to miss its duties.
+	ofOtherPod := []fsm.Code{fsm.NotHolder, Quarantined, fsm.LostRace, shares.NotInShare, shares.PodFailed}
 	if isDuty(f.Type) && !slices.Contains(ofOtherPod, fsm.Code(f.Reason)) && !errors.Is(f.Err, ErrUnknownKey) {
 		d.hour(now).Missed++
 	}

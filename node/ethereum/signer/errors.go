@@ -29,6 +29,7 @@ const (
 	Unconfirmed      = fsm.Code(signerreason.Unconfirmed)
 	SupersededFork   = fsm.Code(signerreason.ForkVersion)
 	LateRequest      = fsm.Code(signerreason.LateRequest)
+	Quarantined      = fsm.Code(signerreason.Quarantined)
 	TooManyDecisions = fsm.Code(signerreason.TooManyDecisions)
 	TooManyChanges   = fsm.Code(signerreason.TooManyChanges)
 )

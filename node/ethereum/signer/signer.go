@@ -360,7 +360,8 @@ func (s *Signer) retry(ctx context.Context, ask func(context.Context) error) err
 
 // explain adjusts the error for a pod that does not hold the key. If the holder is in the pod's
 // namespace, the error says which pod the holder is. A key of another namespace or pool is reported
-// as unknown, like a key that does not exist.
+// as unknown, like a key that does not exist. A key that waits in the pod's own pool is reported as
+// quarantined.
 func (s *Signer) explain(p *fsmpb.Pod, pubkey validator.PublicKey, err error) error {
 	refusal := (*fsm.Refusal)(nil)
 	lacksKey := errors.As(err, &refusal) && (refusal.Code == fsm.NotHolder || refusal.Code == fsm.NotFound)
@@ -374,6 +375,8 @@ func (s *Signer) explain(p *fsmpb.Pod, pubkey validator.PublicKey, err error) er
 	case refusal.Code == fsm.NotFound, own != 0 && fsm.PoolID(k) != own,
 		holder != nil && holder.GetNamespace() != p.GetNamespace():
 		return fmt.Errorf("%w %s", ErrUnknownKey, pubkey)
+	case fsm.IsQuarantinedWithoutPod(k) && isOfPool(view, p, fsm.PoolID(k)):
+		return s.refuseQuarantined(view, k)
 	case holder == nil || holder.GetUid() == p.GetUid():
 		return err
 	default:

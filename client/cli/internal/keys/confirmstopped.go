@@ -43,8 +43,9 @@ from the seed, and their deposits were found on chain. Both are in quarantine un
 run this command. A key that signs in two places is slashed: first stop the validators
 that used the keys permanently, and delete their keystores.
 
-The confirmation is recorded. After the usual wait the keys are free. An imported key also
-waits until its deposit is found on the chain, unless you give --without-deposit.
+The confirmation is recorded. The keys stay in quarantine for the servers' --rest-after-proof,
+and the command says until when. An imported key also waits until its deposit is found on
+the chain, unless you give --without-deposit.
 
 If the servers have a beacon node, the keys also wait until the chain has shown two whole
 epochs without their activity. A key that signs meanwhile stays in quarantine, and
@@ -100,8 +101,8 @@ func (f *confirmStoppedFlags) run(
 	if err != nil {
 		return fmt.Errorf("confirmed %d of %s: %w", done, format.Plural(len(keys), "key"), err)
 	}
-	f.Done(cmd, result, "%s confirmed; free after the usual wait, or at once before genesis",
-		format.Plural(len(keys), "key"))
+	outlook := describeQuarantine(ctx, c, keys, a.Now(), result)
+	f.Done(cmd, result, "%s confirmed; %s", format.Plural(len(keys), "key"), outlook)
 	lacksOwnPause := func(k wire.Key) bool { return k.Pause.Scope != "key" }
 	if paused := slices.DeleteFunc(slices.Clone(keys), lacksOwnPause); len(paused) > 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(),

@@ -17,6 +17,7 @@ var vaults = []string{
 }
 
 var (
+	commentLine = regexp.MustCompile(`(?m)^[ \t]*#.*$`)
 	// secretsManagerSwitch matches the setting with which Web3Signer loads all keys of a secrets
 	// manager, as a flag, a variable, or a line of its configuration file. The submatch is the start
 	// of the value, which a flag need not have.
@@ -35,6 +36,8 @@ func pointsToSecretsManager(folded []byte) bool {
 	if !containsAny(folded, "enabled", "vaultname", "authenticationmode", "secretproviderclass", "keypath") {
 		return false
 	}
+	folded = commentLine.ReplaceAll(folded, nil)
+	defer clear(folded)
 	isOn := func(match [][]byte) bool { return string(match[1]) != "false" }
 	return slices.ContainsFunc(secretsManagerSwitch.FindAllSubmatch(folded, -1), isOn) ||
 		secretsManagerField.Match(folded)
@@ -70,8 +73,12 @@ func (d *document) addWeb3SignerEntry(o object) {
 			passwordFile: o.text("keystorePasswordFile"),
 			ofWeb3Signer: true,
 		})
+	case kind == "hashicorp":
+		d.addOther(name, Unavailable, "the key is in a secrets manager (hashicorp): "+
+			"export it from the vault as in docs/start/web3signer.md#keys-in-vault")
 	case slices.Contains(vaults, kind):
-		d.addOther(name, Unavailable, "the key is in a vault or HSM ("+kind+"): export it as a keystore")
+		d.addOther(name, Unavailable,
+			"the key is in a secrets manager, vault or HSM ("+kind+"): export it as a keystore")
 	default:
 		d.addOther(name, Unavailable, "unknown type of Web3Signer key: expected file-keystore or file-raw")
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/keystate"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -41,9 +42,13 @@ func findingOf(k *fsmpb.Key, blockSlot uint64) *fsmpb.ObserveActivity_Finding {
 // signing outside the cluster. That is the first whole epoch after the key's last proof of
 // termination or operator confirmation, and after the last restore.
 func (w *Watcher) firstEpochOfOutsideActivity(view *fsm.View, k *fsmpb.Key) uint64 {
+	return firstEpochAfterProof(view, k, w.clock)
+}
+
+func firstEpochAfterProof(view *fsm.View, k *fsmpb.Key, clock beaconapi.Clock) uint64 {
 	restore := view.Meta().GetRestore()
 	since := time.UnixMilli(max(k.GetProvenWallMs(), restore.GetWallMs(), restore.GetConfirmedWallMs()))
-	return (w.clock.SlotAt(since)+clockMargin)/w.clock.PerEpoch + 1
+	return (clock.SlotAt(since)+clockMargin)/clock.PerEpoch + 1
 }
 
 // pauseKeysActiveElsewhere pauses the keys that signed outside the cluster in an epoch. It skips

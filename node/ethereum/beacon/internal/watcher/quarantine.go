@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -18,6 +19,31 @@ import (
 type proofID struct {
 	pubkey validator.PublicKey
 	wallMs int64
+}
+
+// QuarantineEnd estimates when a key that belongs to no pod leaves its quarantine. It returns zero
+// if time alone does not end that, or if the end is overdue. The clock is zero if the chain is
+// unknown. The result is only for people to read: no decision may depend on it.
+func QuarantineEnd(view *fsm.View, k *fsmpb.Key, clock beaconapi.Clock, now time.Time) time.Time {
+	needsOperator := k.GetProof() == nil || fsm.IsContradicted(k) || fsm.IsUnplaced(k)
+	lacksDeposit := k.GetDepositCheck() == fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING
+	if !fsm.IsQuarantinedWithoutPod(k) || needsOperator || lacksDeposit || view.RestoreOpen() {
+		return time.Time{}
+	}
+	leftMs := k.GetFreeAtMs() - min(k.GetFreeAtMs(), view.Meta().GetClusterTimeMs())
+	end := now.Add(time.Duration(leftMs) * time.Millisecond) //nolint:gosec // the state machine bounds the wait
+	if fsm.WaitsForChain(k) && clock.PerEpoch > 0 {
+		// The second epoch without activity is checked once no block can include its votes any more.
+		// The check follows the first block of that later epoch.
+		epoch := firstEpochAfterProof(view, k, clock) + 1 + inclusionEpochs
+		if checked := clock.StartOf(epoch).Add(clock.Slot); checked.After(end) {
+			end = checked
+		}
+	}
+	if !end.After(now) {
+		return time.Time{}
+	}
+	return end.UTC().Round(time.Second)
 }
 
 // checkQuarantines ends the quarantine of keys that were inactive on the chain for two consecutive

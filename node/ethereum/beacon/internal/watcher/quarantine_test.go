@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -209,4 +210,25 @@ func TestManyFindingsInOnePoolPauseNoneAndDoNotHideThoseOfAnother(t *testing.T) 
 	require.Equal(t, []uint64{3}, w.paused())
 	require.Equal(t, map[string]int{fsm.DefaultPool: maxPausedAtOnce + 1}, w.watcher.Summary().ElsewhereByPool)
 	require.Equal(t, maxPausedAtOnce+1, w.watcher.Summary().Elsewhere)
+}
+
+func TestQuarantineEndsWhenItsEstimateSays(t *testing.T) {
+	t.Parallel()
+	w := newWatched(t, 2)
+	estimate := func(i uint64) time.Time {
+		return QuarantineEnd(w.View(), w.View().Key(keyAt(i)), w.watcher.clock, w.now())
+	}
+	w.onChain = func(_, i uint64) bool { return i == 1 }
+	require.Zero(t, estimate(0), "nobody has confirmed it")
+	w.confirm(true)
+	end := estimate(0)
+	overdue := QuarantineEnd(w.View(), w.View().Key(keyAt(0)), w.watcher.clock, end)
+	require.Zero(t, overdue, "a time that has passed is no estimate")
+
+	w.until(w.watcher.clock.EpochAt(end) - 1)
+	require.Empty(t, w.free())
+	require.Equal(t, end, estimate(0))
+	require.Zero(t, estimate(1), "it has signed, so waiting does not free it")
+	w.until(w.watcher.clock.EpochAt(end))
+	require.Equal(t, []uint64{0}, w.free())
 }

@@ -1,0 +1,49 @@
+package cli
+
+import (
+	"encoding/json"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/clienttest"
+)
+
+func TestConfirmStoppedSaysUntilWhenTheKeysWait(t *testing.T) {
+	t.Parallel()
+	key := foreignKey(t, 0).PublicKey().String()
+	end := time.Date(2099, 1, 1, 0, 0, 0, 0, time.UTC)
+	listing := func(keys ...wire.Key) http.HandlerFunc {
+		return func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			_ = json.NewEncoder(w).Encode(wire.KeyPage{Keys: keys}) //nolint:errchkjson // the test then fails
+		}
+	}
+	for want, answer := range map[string]http.HandlerFunc{
+		"in quarantine until about 2099-01-01T00:00:00Z": listing(wire.Key{Pubkey: key, QuarantineEndsAt: end}),
+		"in quarantine until the wait ends":              listing(wire.Key{Pubkey: key, RestsUntil: "until the wait ends"}),
+		"the quarantine has ended":                       listing(wire.Key{Pubkey: "0x01", QuarantineEndsAt: end}),
+		"cannot read when the quarantine ends":           http.NotFound,
+	} {
+		cluster := clienttest.Start(t, 1)
+		cluster.ImportKeys(foreignKey(t, 0))
+		var confirmed atomic.Bool
+		cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
+			if r.Method == http.MethodPost {
+				confirmed.Store(true)
+			}
+			if !confirmed.Load() || r.URL.Path != "/v1/keys" {
+				return false
+			}
+			answer(w, r)
+			return true
+		}
+		got := at(cluster).run(t, "keys", "confirm-stopped", key)
+		require.Zero(t, got.code, got.err)
+		require.Contains(t, got.out, "1 key confirmed; "+want)
+	}
+}
