@@ -1,8 +1,8 @@
 package keystore
 
 import (
+	"fmt"
 	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -45,13 +45,13 @@ func TestKeysThatWeb3SignerWouldNotLoadAreDisabled(t *testing.T) {
 
 func TestTheNameOfAPipeDisablesNoKey(t *testing.T) {
 	t.Parallel()
-	pipe := filepath.Join(files{"pipe": "|"}.write(t), "pipe")
-	raw := "type: file-raw\nprivateKey: 0x" + newSample(t, 0).secret
-	written := make(chan error, 1)
-	go func() { written <- os.WriteFile(pipe, []byte(raw), 0o600) }()
-	all, err := Find(t.Context(), pipe, nil)
+	r, w, err := os.Pipe()
 	require.NoError(t, err)
-	require.NoError(t, <-written)
+	defer r.Close()
+	fmt.Fprint(w, "type: file-raw\nprivateKey: 0x"+newSample(t, 0).secret)
+	require.NoError(t, w.Close())
+	all, err := Find(t.Context(), fmt.Sprintf("/dev/fd/%d", r.Fd()), nil)
+	require.NoError(t, err)
 	require.Len(t, all.Found, 1)
 	require.False(t, all.Found[0].Disabled)
 }
