@@ -65,6 +65,7 @@ func TestSettingsThatPointToASecretsManagerSaySo(t *testing.T) {
 		"web3signer eth2 --aws-secrets-enabled --network=hoodi":           true,
 		"type: hashicorp-vault\nserverHost: vault\nkeyPath: /v1/k":        true,
 		"type: azure\nvaultName: keys\nsecretName: k":                     true,
+		"type:\u00a0aws-secret\nregion: eu-west-1":                        true,
 		"kind: SecretProviderClass":                                       true,
 		"eth2.azure-vault-enabled: \"false\"":                             false,
 		"- name: WEB3SIGNER_ETH2_AWS_SECRETS_ENABLED\n  value: \"false\"": false,

@@ -23,9 +23,11 @@ var (
 	// of the value, which a flag need not have.
 	secretsManagerSwitch = regexp.MustCompile(
 		`(?:azure[-_]vault|aws[-_]secrets|gcp[-_]secrets)[-_]enabled(?:["'\s:=]|value:)*(\w*)`)
-	// secretsManagerField matches the fields that locate a secret, whatever the type of their entry.
+	// secretsManagerField matches the fields that locate a secret, even in a file that cannot be
+	// parsed, or whose type is unknown.
 	secretsManagerField = regexp.MustCompile(
 		`(?m)(^|[{,])[\s"'-]*(vaultname|authenticationmode|kind\W+secretproviderclass)\b|` +
+			`\btype\W+(hashicorp|azure-secret|aws-secret)|` +
 			`(?s:\bkeypath\W.*\bserverhost\W|\bserverhost\W.*\bkeypath\W)`)
 )
 
@@ -33,7 +35,7 @@ var (
 // manager.
 func pointsToSecretsManager(folded []byte) bool {
 	// The plain search spares most files the slower expressions.
-	if !containsAny(folded, "enabled", "vaultname", "authenticationmode", "secretproviderclass", "keypath") {
+	if !containsAny(folded, "enabled", "vault", "authenticationmode", "secret", "keypath", "hashicorp") {
 		return false
 	}
 	folded = commentLine.ReplaceAll(folded, nil)
