@@ -36,7 +36,16 @@ func leftBehindIn(report keycommands.ImportReport) (keys []string) {
 
 func TestImportNamesTheValidatorsThatItLeavesBehind(t *testing.T) {
 	t.Parallel()
-	const inFolder, inCluster, retired, active, offline, exited, unused, wrongEpoch = 0, 1, 2, 3, 4, 5, 6, 7
+	const (
+		inFolder = iota
+		inCluster
+		retired
+		active
+		offline
+		exited
+		unused
+		wrongEpoch
+	)
 	name := func(n byte) string { return foreignKey(t, n).PublicKey().String() }
 	cluster, dir, _ := importSetup(t, 1)
 	cluster.ImportKeys(foreignKey(t, inCluster), foreignKey(t, retired))

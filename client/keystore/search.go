@@ -27,8 +27,8 @@ type Found struct {
 	Share bool
 	// Disabled means that the validator client or signer was configured not to use the key.
 	Disabled bool
-	// NotLoaded is set if the only cause of Disabled is that Web3Signer would not load this file. It
-	// says why. Web3Signer may still load the same key from another file.
+	// NotLoaded is set if the only cause of Disabled is that Web3Signer would not load this file.
+	// It says why. Web3Signer may still load the same key from another file.
 	NotLoaded string
 
 	key *finder.Key

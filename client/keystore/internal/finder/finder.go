@@ -65,8 +65,8 @@ type Key struct {
 	Share bool
 	// Disabled means that the validator client was configured not to use the key.
 	Disabled bool
-	// NotLoaded says why Web3Signer would not load this file. It is empty if Web3Signer would, or if
-	// the search found no configuration of Web3Signer.
+	// NotLoaded says why Web3Signer would not load this file. It is empty if Web3Signer would, or
+	// if the search found no configuration of Web3Signer.
 	NotLoaded string
 }
 

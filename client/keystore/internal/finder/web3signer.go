@@ -19,8 +19,8 @@ var vaults = []string{
 var (
 	commentLine = regexp.MustCompile(`(?m)^[ \t]*#.*$`)
 	// secretsManagerSwitch matches the setting with which Web3Signer loads all keys of a secrets
-	// manager, as a flag, a variable, or a line of its configuration file. The submatch is the start
-	// of the value, which a flag need not have.
+	// manager, as a flag, a variable, or a line of its configuration file. The submatch is the
+	// start of the value, which a flag need not have.
 	secretsManagerSwitch = regexp.MustCompile(
 		`(?:azure[-_]vault|aws[-_]secrets|gcp[-_]secrets)[-_]enabled(?:["'\s:=]|value:)*(\w*)`)
 	// secretsManagerField matches the fields that locate a secret, even in a file that cannot be

@@ -33,8 +33,8 @@ func QuarantineEnd(view *fsm.View, k *fsmpb.Key, clock beaconapi.Clock, now time
 	leftMs := k.GetFreeAtMs() - min(k.GetFreeAtMs(), view.Meta().GetClusterTimeMs())
 	end := now.Add(time.Duration(leftMs) * time.Millisecond) //nolint:gosec // the state machine bounds the wait
 	if fsm.WaitsForChain(k) && clock.PerEpoch > 0 {
-		// The second epoch without activity is checked once no block can include its votes any more.
-		// The check follows the first block of that later epoch.
+		// The second epoch without activity is checked once no block can include its votes any
+		// more. The check follows the first block of that later epoch.
 		epoch := firstEpochAfterProof(view, k, clock) + 1 + inclusionEpochs
 		if checked := clock.StartOf(epoch).Add(clock.Slot); checked.After(end) {
 			end = checked
