@@ -76,11 +76,11 @@ func (d *document) addWeb3SignerEntry(o object) {
 			ofWeb3Signer: true,
 		})
 	case kind == "hashicorp":
-		d.addOther(name, Unavailable, "the key is in a secrets manager (hashicorp): "+
-			"export it from the vault as in docs/start/web3signer.md#keys-in-vault")
+		d.addOther(name, Unavailable, "the key is in a vault or secrets manager (hashicorp): "+
+			"import it as in docs/start/web3signer.md#keys-in-vault")
 	case slices.Contains(vaults, kind):
 		d.addOther(name, Unavailable,
-			"the key is in a secrets manager, vault or HSM ("+kind+"): export it as a keystore")
+			"the key is in a vault, secrets manager or HSM ("+kind+"): export it as a keystore")
 	default:
 		d.addOther(name, Unavailable, "unknown type of Web3Signer key: expected file-keystore or file-raw")
 	}
