@@ -7,7 +7,7 @@ var (
 	NoLeader = declare(Kind{
 		code: "no-leader", severity: critical, area: wire.AreaCluster,
 		alert: "KeystewardNoLeader", runbook: "no-leader",
-		when:  "the node has had no leader for 5 seconds, or since its start",
+		when:  "the node has had no leader for 5 seconds, or since its start if no other member has one",
 		notes: []string{"A removed node that still runs has this item at once, and says that it was removed."},
 	})
 	WritesStalled = declare(Kind{

@@ -44,6 +44,8 @@ func (ov *fullOverview) leaderItems(status node.Status, checks func() []node.Che
 	if status.LastContact >= 0 {
 		it.age = status.LastContact
 		it.grace = electionGrace
+	} else if ov.othersHaveLeader() { // The leader has yet to reach this node after its start.
+		it.grace = electionGrace
 	}
 	var unreachable []string
 	for _, m := range ov.cluster.Members {
@@ -66,6 +68,16 @@ func (ov *fullOverview) leaderItems(status node.Status, checks func() []node.Che
 		ov.explainByLostDisks(&it)
 	}
 	return []item{it}
+}
+
+func (ov *fullOverview) othersHaveLeader() bool {
+	for id, r := range ov.reports {
+		_, lacksLeader := r.Failing[leaderCheck]
+		if id != ov.nodeID && r.ID != "" && !r.unreachable && !lacksLeader {
+			return true
+		}
+	}
+	return false
 }
 
 // removedItem has the kind of a missing leader. The alerts ignore the other items of a node with

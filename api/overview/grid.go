@@ -59,7 +59,9 @@ func (s *Service) Grid(c access.Caller, f Filter, limit int) wire.EpochGrid {
 
 // gridOf returns the rows of the objects, and the count of all their validators. The argument
 // pubkey is that of the object, if it is a key.
-func (e *healthEvaluator) gridOf(objects []judgedObject, pubkey []byte, limit int) (wire.EpochGrid, wire.ValidatorCounts) {
+func (e *healthEvaluator) gridOf(
+	objects []judgedObject, pubkey []byte, limit int,
+) (wire.EpochGrid, wire.ValidatorCounts) {
 	b := e.grid
 	if b == nil {
 		return wire.EpochGrid{}, wire.ValidatorCounts{}

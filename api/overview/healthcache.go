@@ -80,8 +80,8 @@ func (p recentPauses) lastPauseOf(targets ...*fsmpb.PauseTarget) (last time.Time
 	return last
 }
 
-// updated adds the present pauses, and those that the audit records show as resumed. A node that has
-// restarted has seen nothing else of the latter.
+// updated adds the present pauses, and those that the audit records show as resumed. A node that
+// has restarted has seen nothing else of the latter.
 func (p recentPauses) updated(view *fsm.View, resumed recentPauses, now time.Time, epoch time.Duration) recentPauses {
 	seen := make(recentPauses)
 	for _, pauses := range []recentPauses{p, resumed} {

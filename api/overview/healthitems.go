@@ -103,10 +103,14 @@ func (e *healthEvaluator) pausedHealth(p *fsmpb.Pause) wire.Health {
 // signerOutageItems returns the item which says that the remote signer signs nothing, if some of
 // the keys in r need the remote signer.
 func (e *healthEvaluator) signerOutageItems(r keyResults) []*item {
-	if it := e.outageItem(); it != nil && r.remote > 0 {
-		return []*item{it}
+	it := e.outageItem()
+	if it == nil || r.remote == 0 {
+		return nil
 	}
-	return nil
+	if e.isStarting && e.at.Sub(it.since) < electionGrace {
+		return nil // The other nodes may well have a leader, and sign.
+	}
+	return []*item{it}
 }
 
 // visibleItems returns those of the items and their stand-ins that the caller sees, without

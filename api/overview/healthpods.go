@@ -189,7 +189,7 @@ func (e *healthEvaluator) sharingPodHealth(m *fsmpb.PoolPod, ofKeys wire.Health)
 	record := cmp.Or(e.resultsOf(e.view, pool, m), &shares.Results{})
 	isNew := e.isRecent(laterOf(changed, e.lastPaused.lastPauseOf(fsm.TargetsOfPod(m.GetPod(), pool)...)))
 	switch {
-	case e.stateLags && e.outageItem() == nil:
+	case e.stateLags && (e.isStarting || e.outageItem() == nil):
 		return wire.Health{State: wire.HealthStateUnknown, Reason: notCaughtUp}
 	case m.GetState() == fsmpb.PoolPod_STATE_SILENT:
 		return wire.Health{

@@ -17,6 +17,7 @@ const maxLag = 1000
 // These are names of readiness checks.
 const (
 	unsealedCheck  = "unsealed"
+	leaderCheck    = "leader"
 	diskCheck      = "disk"
 	diskSpeedCheck = "disk-speed"
 	clockCheck     = "clock"

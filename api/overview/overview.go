@@ -192,9 +192,8 @@ func (s *Service) currentOverview(maxAge time.Duration) *fullOverview {
 	next.cluster.Leaders = s.history.namedLeaders(view)
 	next.tokens = s.cfg.Gate.ExpiringTokens(view, now)
 	items := slices.Concat(
-		next.leaderItems(status, s.node.Checks),
-		next.commitItems(status), next.memberItems(status),
-		next.backupItems(), next.restoreItems(view), disputeItems(view),
+		next.leaderItems(status, s.node.Checks), next.commitItems(status),
+		next.memberItems(status), next.backupItems(), next.restoreItems(view), disputeItems(view),
 		next.depositItems(view, s.cfg.Network), next.conflictItems(),
 		next.refusalItems(view, s.cfg.Epoch), next.unconfirmedItems(), s.history.events,
 		next.poolItems(view, s.cfg.Epoch), slashedItems(view), next.beaconItems(),

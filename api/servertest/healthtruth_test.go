@@ -12,6 +12,7 @@ import (
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -165,6 +166,35 @@ func TestReturningNodeJudgesNoPodUntilItHasCaughtUp(t *testing.T) {
 				h.signed(a, 105*32)
 				lags.Store(false)
 				require.Zero(h, h.requireHealth(webPod, wire.HealthStateWorking).Since)
+			})
+		})
+	}
+}
+
+func TestRestartedNodeWaitsForTheLeaderBeforeItReportsAnOutage(t *testing.T) {
+	t.Parallel()
+	for name, othersLack := range map[string]map[string]string{"a leader": nil, "no leader": {"leader": "x"}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			withFakeTime(t, func(h *harness) {
+				h.withChainClock(noSummary)
+				h.signed(h.remoteKeys("web", "u1", 1), 100*32)
+				h.node.becomeFollower("", "")
+				h.node.mu.Lock()
+				h.node.status.LastContact = -1
+				h.node.mu.Unlock()
+				own := func() overview.Report { return overview.Report{ID: "node-a"} }
+				others := answersAs(map[string]overview.Report{
+					"b:7500": {ID: "node-b", Failing: othersLack}, "c:7500": {ID: "node-c", Failing: othersLack},
+				})
+				h.change(func(c *api.Config) {
+					c.Overview.IsCurrent = func() bool { return false }
+					c.Overview.Reports = overview.NewReports(own, others)
+				})
+				h.requireHealth(webPod, wire.HealthStateWorking)
+				require.Equal(h, othersLack == nil, h.overview().Verdict().Level == wire.VerdictNotice)
+				h.advance(6 * time.Second)
+				h.requireHealth(webPod, wire.HealthStateFailing, "no-leader")
 			})
 		})
 	}

@@ -192,9 +192,11 @@ func (w *dayWorld) doDuties() {
 		}
 	}
 	w.chain.votes = []beacontest.Attestation{{
-		Slot: w.slot, Members: included, Committees: []byte{1}, Head: simRoot(w.slot), Target: simRoot(epoch * simSlots),
+		Slot: w.slot, Members: included, Committees: []byte{1},
+		Head: simRoot(w.slot), Target: simRoot(epoch * simSlots),
 	}}
-	if len(signers) == 0 || epoch < 2 { // The watermarks of the imported keys cover the first epochs.
+	if len(signers) == 0 || epoch < 2 {
+		// The watermarks of the imported keys cover the first epochs.
 		return
 	}
 	vote := &fsmpb.SignedAttestation{Source: epoch - 1, Target: epoch, SigningRoot: bytes.Repeat([]byte{1}, 32)}

@@ -49,7 +49,7 @@ func TestGrid(t *testing.T) {
 		w.logf(t, "epoch %d: cell %+v, beacon node %+v", epoch, cell, rewarded)
 		assert.Equal(t, wire.EpochSourceChain, cell.Source, "epoch %d", epoch)
 		assert.EqualValues(t, rewarded.Attested, cell.Attested, "attested in epoch %d", epoch)
-		assert.EqualValues(t, rewarded.Attested+rewarded.MissedAttestations, cell.Expected, "due in epoch %d", epoch)
+		assert.EqualValues(t, rewarded.MissedAttestations, cell.Expected-cell.Attested, "missed in epoch %d", epoch)
 		assert.EqualValues(t, rewarded.Proposed, cell.Blocks, "blocks in epoch %d", epoch)
 		assert.EqualValues(t, rewarded.MissedProposals, cell.LostBlocks, "lost blocks in epoch %d", epoch)
 		lost += rewarded.MissedAttestations
