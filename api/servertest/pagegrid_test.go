@@ -71,7 +71,8 @@ func TestPagesOfAKeyAndAPodBeginWithADeadValidator(t *testing.T) {
 		require.Regexp(h, `(?s)All keys Key \S+ Failing .*Identifiers`, h.pageWords("/ui/key?open="+key))
 		require.Regexp(h, "(?s)Show its activity Failing .*Identifiers UID uid-1",
 			h.pageWords("/ui/pod?open=default/web"))
-		for list, row := range map[string]string{"/assignments?": `id="pod-default/web"`, "/assignments?by=key&": `id="key-`} {
+		rows := map[string]string{"/assignments?": `id="pod-default/web"`, "/assignments?by=key&": `id="key-`}
+		for list, row := range rows {
 			require.Contains(h, h.pageText(list+"health=failing"), row)
 			require.NotContains(h, h.pageText(list+"health=failing"), "Download CSV")
 			require.NotContains(h, h.pageText(list+"health=working"), row)

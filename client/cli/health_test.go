@@ -206,7 +206,9 @@ func TestVerdictCountsValidatorsAndDatesNoFaultWrongly(t *testing.T) {
 		return sh.run(t, "status").out
 	}
 	require.Regexp(t, `^Healthy.* ✓ .*\n498 of 500 validators attested`, status())
-	item := wire.AttentionItem{Severity: wire.SeverityCritical, Title: "No votes", Since: time.Now(), SinceUnknown: true}
+	item := wire.AttentionItem{
+		Severity: wire.SeverityCritical, Title: "No votes", Since: time.Now(), SinceUnknown: true,
+	}
 	o.Attention = wire.Attention{Total: 1, Items: []wire.AttentionItem{item}}
 	require.Regexp(t, `(?s)^1 thing needs attention ✗ .*\nCRITICAL: No votes\n`, status())
 }

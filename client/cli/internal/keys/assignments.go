@@ -43,7 +43,8 @@ func (l *podListing) read(ctx context.Context, c *client.Client) (wire.Assignmen
 		return wire.Assignments{}, kit.Usagef("--consistency %q: choose one of stale, linearizable", l.consistency)
 	}
 	if l.health != "" && !slices.Contains(healthStates, l.health) {
-		return wire.Assignments{}, kit.Usagef("--health %q: choose one of %s", l.health, strings.Join(healthStates, ", "))
+		choices := strings.Join(healthStates, ", ")
+		return wire.Assignments{}, kit.Usagef("--health %q: choose one of %s", l.health, choices)
 	}
 	return c.Pool(l.OnlyPool).Assignments(ctx, wire.Consistency(l.consistency))
 }

@@ -46,7 +46,8 @@ func (l *podListing) withWantedHealth(
 	for _, o := range objects {
 		selected[[2]string{o.Namespace, o.Name}] = string(o.Health.State) == l.health
 	}
-	return slices.DeleteFunc(list, func(a wire.Allocation) bool { return !selected[[2]string{a.Namespace, a.Pod}] }), nil
+	isOther := func(a wire.Allocation) bool { return !selected[[2]string{a.Namespace, a.Pod}] }
+	return slices.DeleteFunc(list, isOther), nil
 }
 
 // DescribePodCommand returns "describe pod". Without a pod's name, it behaves like [PodsCommand].

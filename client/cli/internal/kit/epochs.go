@@ -106,7 +106,8 @@ func (c Canvas) Epochs(whole wire.EpochGrid) []string {
 	}
 	if len(grid.Leaders) > 0 {
 		now := cmp.Or(OneLine(grid.Leaders[len(grid.Leaders)-1].Name), "none")
-		lines = append(lines, h.line(leaderLabel, h.leaders(), h.truncateStart(now, h.percentWidth+h.keysWidth+h.healthWidth)))
+		now = h.truncateStart(now, h.percentWidth+h.keysWidth+h.healthWidth)
+		lines = append(lines, h.line(leaderLabel, h.leaders(), now))
 	}
 	for i, row := range grid.Rows {
 		lines = append(lines, h.line(h.labels[i], h.cells(row), h.percentage(row)+h.health(row.Object)))
