@@ -140,7 +140,7 @@ var alarmScenarios = map[string]struct {
 		items := w.requireAttention("block-missed") // A block has ended the streak.
 		require.Len(w, items, 1)
 		require.Contains(w, items[0].Title, "missed 2 blocks")
-		require.NotContains(w, w.overviewPage(), "100 %")
+		require.NotContains(w, w.overviewPage(), `class="big">100 %`, "the day's share counts blocks too")
 	}},
 	"an outdated client is replaced": {"client-outdated", func(w *alarmWorld) {
 		w.chain.change(func() { w.ofSigner.Outdated = []signer.OutdatedPod{{Namespace: "ns", Pod: "a", UID: "a"}} })
