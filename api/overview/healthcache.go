@@ -64,6 +64,7 @@ func (e *healthEvaluator) resultsOfKeys(id resultsID, keys iter.Seq[[]byte], u *
 			r = r.plus(e.resultOf(k, u))
 		}
 	}
+	r = r.withUnlisted(u.onChain)
 	c.byID[id] = r
 	return r
 }

@@ -74,6 +74,21 @@ func (r keyResults) plus(other keyResults) keyResults {
 	return r
 }
 
+// withUnlisted adds the failing keys for which the group's list had no room, if r covers the whole
+// group. So far they count as unseen, or as attesting if they signed.
+func (r keyResults) withUnlisted(g beacon.Group) keyResults {
+	isPartial := g.Missing != nil && g.Missing.IsPartial && g.Attested > 0
+	if !isPartial || int64(r.keys()) < g.Attested+g.MissedAttestations {
+		return r
+	}
+	for _, from := range []keyOutcome{outcomeUnseen, outcomeAttesting} {
+		n := min(r.count[from], max(0, int(g.Failing)-r.count[outcomeMissing]))
+		r.count[from] -= n
+		r.count[outcomeMissing] += n
+	}
+	return r
+}
+
 // pausedBy returns the results with all keys counted as paused by p. If p is nil, it returns r
 // unchanged.
 func (r keyResults) pausedBy(p *fsmpb.Pause) keyResults {

@@ -39,6 +39,16 @@ func TestKeyThatMissesIsNamedAndTheOthersWork(t *testing.T) {
 	})
 }
 
+func TestPodCountsMoreDeadKeysThanTheSummaryLists(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		w := newDayWorld(h, dayPod{"files", 100, false})
+		w.isLost = func(index uint64) bool { return index < 80 }
+		w.run(5, nil)
+		require.Equal(w, "80 of 100 validators miss duties.", w.row("files").Object.Health.Reason)
+	})
+}
+
 func TestRestartChangesNoStartOfAFaultAndMarksWhatItForgot(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
