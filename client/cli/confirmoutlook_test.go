@@ -20,12 +20,12 @@ func TestConfirmStoppedSaysUntilWhenTheKeysWait(t *testing.T) {
 	listing := func(keys ...wire.Key) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
-			_ = json.NewEncoder(w).Encode(wire.KeyPage{Keys: keys}) //nolint:errchkjson // the test then fails
+			_ = json.NewEncoder(w).Encode(wire.KeyPage{Keys: keys})
 		}
 	}
 	for want, answer := range map[string]http.HandlerFunc{
 		"in quarantine until about 2099-01-01T00:00:00Z": listing(wire.Key{Pubkey: key, QuarantineEndsAt: end}),
-		"in quarantine until the wait ends":              listing(wire.Key{Pubkey: key, RestsUntil: "until the wait ends"}),
+		"in quarantine until it ends":                    listing(wire.Key{Pubkey: key, RestsUntil: "until it ends"}),
 		"the quarantine has ended":                       listing(wire.Key{Pubkey: "0x01", QuarantineEndsAt: end}),
 		"cannot read when the quarantine ends":           http.NotFound,
 	} {
