@@ -5491,6 +5491,9 @@ type AssignmentsTooParams struct {
 	// State State. For the web page only.
 	State string `form:"state,omitempty" json:"state,omitempty,omitzero"`
 
+	// Health Health of the listed pods or keys. For the web page only.
+	Health string `form:"health,omitempty" json:"health,omitempty,omitzero"`
+
 	// By `key` lists keys instead of pods. For the web page only.
 	By string `form:"by,omitempty" json:"by,omitempty,omitzero"`
 
@@ -5525,6 +5528,9 @@ type AssignmentsParams struct {
 
 	// State State. For the web page only.
 	State string `form:"state,omitempty" json:"state,omitempty,omitzero"`
+
+	// Health Health of the listed pods or keys. For the web page only.
+	Health string `form:"health,omitempty" json:"health,omitempty,omitzero"`
 
 	// By `key` lists keys instead of pods. For the web page only.
 	By string `form:"by,omitempty" json:"by,omitempty,omitzero"`
