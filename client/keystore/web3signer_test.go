@@ -3,6 +3,7 @@ package keystore
 import (
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -69,6 +70,7 @@ func TestSettingsThatPointToASecretsManagerSaySo(t *testing.T) {
 		"kind: SecretProviderClass":                                       true,
 		"eth2.azure-vault-enabled: \"false\"":                             false,
 		"- name: WEB3SIGNER_ETH2_AWS_SECRETS_ENABLED\n  value: \"false\"": false,
+		"eth2.azure-vault-enabled: no":                                    false,
 		"# eth2.azure-vault-enabled: true":                                false,
 		"eth2.slashing-protection-enabled: true":                          false,
 	} {
@@ -77,5 +79,15 @@ func TestSettingsThatPointToASecretsManagerSaySo(t *testing.T) {
 		require.Len(t, all.Skipped, 1, text)
 		require.Equal(t, points, all.Skipped[0].SecretsManager, text)
 		require.False(t, all.Skipped[0].Damaged || all.Skipped[0].Unavailable, "the import must not fail: %s", text)
+	}
+}
+
+func TestRenamedConfigurationOfAVaultSaysThatTheKeyMayRunElsewhere(t *testing.T) {
+	t.Parallel()
+	for name, warns := range map[string]bool{"v.yaml": false, "v.yaml.off": true} {
+		all, err := Find(t.Context(), files{name: "type: hashicorp\nkeyPath: /v1/secret/data/k"}.write(t), nil)
+		require.NoError(t, err)
+		require.Len(t, all.Skipped, 1)
+		require.Equal(t, warns, strings.Contains(all.Skipped[0].Reason, "may run elsewhere"), name)
 	}
 }

@@ -16,6 +16,8 @@ var vaults = []string{
 	"hashicorp", "azure-secret", "azure-key", "aws-secret", "aws-kms", "yubihsm", "yubihsm2", "interlock",
 }
 
+var offValues = []string{"false", "no", "off", "0"}
+
 var (
 	commentLine = regexp.MustCompile(`(?m)^[ \t]*#.*$`)
 	// secretsManagerSwitch matches the setting with which Web3Signer loads all keys of a secrets
@@ -40,7 +42,7 @@ func pointsToSecretsManager(folded []byte) bool {
 	}
 	folded = commentLine.ReplaceAll(folded, nil)
 	defer clear(folded)
-	isOn := func(match [][]byte) bool { return string(match[1]) != "false" }
+	isOn := func(match [][]byte) bool { return !slices.Contains(offValues, string(match[1])) }
 	return slices.ContainsFunc(secretsManagerSwitch.FindAllSubmatch(folded, -1), isOn) ||
 		secretsManagerField.Match(folded)
 }
@@ -75,6 +77,9 @@ func (d *document) addWeb3SignerEntry(o object) {
 			passwordFile: o.text("keystorePasswordFile"),
 			ofWeb3Signer: true,
 		})
+	case slices.Contains(vaults, kind) && d.file.Name != d.web3Signer.stream && faultOfName(d.file.Name) != "":
+		d.addOther(name, Unavailable, "the key is in a vault or secrets manager ("+kind+"), and may run elsewhere: "+
+			"Web3Signer would not load it, because "+faultOfName(d.file.Name))
 	case kind == "hashicorp":
 		d.addOther(name, Unavailable, "the key is in a vault or secrets manager (hashicorp): "+
 			"import it as in docs/start/web3signer.md#keys-in-vault")
@@ -136,7 +141,7 @@ func (f *finder) markNotLoaded() {
 }
 
 func (w *web3SignerFiles) whyNotLoaded(key *Key) string {
-	reason := "no configuration names this keystore"
+	reason := "no configuration names this keystore (unless --keystores-path loads it)"
 	for _, file := range w.namedBy[key] {
 		reason = w.faultOf(file)
 		if reason == "" {
