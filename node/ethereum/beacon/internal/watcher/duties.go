@@ -150,8 +150,8 @@ func (t *epochTally) count(k *fsmpb.Key, slot uint64, counts Counts) *podTally {
 	index := k.GetValidatorIndex()
 	d, known := t.keys[index]
 	if !known {
-		d = KeyDuties{Counts: t.before[index].Counts, Epoch: t.epoch, recent: t.before[index].recent}
-		d.since, _ = t.heldSince(k)
+		since, _ := t.heldSince(k)
+		d = t.carryOver(t.before[index], since)
 	}
 	d.Counts = d.Plus(counts)
 	d.recent = d.recent.withEpoch(t.epoch, counts)
@@ -200,7 +200,7 @@ func (t *epochTally) addAttestation(k *fsmpb.Key) {
 	if k.GetState() != fsmpb.KeyState_KEY_STATE_RESTING {
 		pod.misses = append(pod.misses, miss{
 			key: k, epochs: d.blamedInRow, isStartKnown: d.isStartKnown,
-			wasNotSigned: isNotSigned(d.Why) || isNotSigned(before.Why),
+			wasNotSigned: isNotSigned(d.Why) || isNotSigned(before.Why), isFrequent: d.missesOften(),
 		})
 	}
 	pod.overdue = pod.overdue || d.unexcusedMisses >= startEpochs

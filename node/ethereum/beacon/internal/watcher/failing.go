@@ -2,6 +2,7 @@ package watcher
 
 import (
 	"cmp"
+	"math/bits"
 	"slices"
 	"time"
 
@@ -14,6 +15,8 @@ const (
 	// loses 0.3 % of all attestations, one of 10,000 keys misses two in a row 20 times a day, and
 	// three in a row every 16 days.
 	chanceEpochs = 2
+	// frequentMisses is the number of misses in eight epochs that chance cannot explain.
+	frequentMisses = 4
 	// NamedKeys is the number of failing keys that are named by their public keys.
 	NamedKeys = 3
 	// maxMissingKeys limits [Missing.Keys].
@@ -65,9 +68,24 @@ type miss struct {
 	isStartKnown bool
 	// wasNotSigned means that one of the last two misses was no loss on the way to the chain.
 	wasNotSigned bool
+	// isFrequent is the result of [KeyDuties.missesOften].
+	isFrequent bool
 }
 
 func isNotSigned(why string) bool { return why == WhyNotSigned || why == WhyUnassigned }
+
+// carryOver returns a key's duties at the start of this epoch. The argument since is when the key
+// was assigned to its pod, which is not blamed for the misses of an earlier one.
+func (t *epochTally) carryOver(before KeyDuties, since int64) KeyDuties {
+	d := KeyDuties{Counts: before.Counts, Epoch: t.epoch, since: since, recent: before.recent}
+	if before.since == since {
+		d.unexcusedEpochs = before.unexcusedEpochs << (t.epoch - before.Epoch)
+	}
+	return d
+}
+
+// missesOften reports whether the key has missed too many of its last epochs, in a row or not.
+func (d *KeyDuties) missesOften() bool { return bits.OnesCount8(d.unexcusedEpochs) >= frequentMisses }
 
 // continueStreak counts a miss in d. The argument before is what the key did in the previous epoch
 // that was read, and inSummary is its number of misses in a row by the last summary.
@@ -91,6 +109,8 @@ func (t *epochTally) continueStreak(d *KeyDuties, before KeyDuties, inSummary in
 	}
 	if isExcused(d.Why) || d.Why == WhyUnassigned {
 		d.unexcusedMisses = 0
+	} else {
+		d.unexcusedEpochs |= 1
 	}
 }
 
@@ -141,7 +161,7 @@ func (t *epochTally) findFailing(p *podTally) {
 	found := &Missing{}
 	var longest miss
 	for _, m := range p.misses {
-		isFailing := m.epochs >= limit || (m.epochs > 1 && m.wasNotSigned)
+		isFailing := m.epochs >= limit || (m.epochs > 1 && (m.wasNotSigned || m.isFrequent))
 		if isFailing || m.epochs > 1 {
 			found.Keys = append(found.Keys, MissingKey{m.key.GetValidatorIndex(), m.epochs, isFailing})
 		}

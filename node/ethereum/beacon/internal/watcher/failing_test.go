@@ -4,6 +4,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -45,10 +46,11 @@ func countChanceAlarms(keysPerPod int, epochs uint64) (twice, failing float64) {
 			pod.Group = Group{Holder: Holder{Pod: "p"}, Why: WhyLate}
 			pod.misses = pod.misses[:0]
 			for end := i - i%keysPerPod + keysPerPod; i < end; i += 1 + untilNextLoss() {
-				d := KeyDuties{Epoch: tally.epoch, Why: WhyLate}
+				d := tally.carryOver(duties[i], 0)
+				d.Why = WhyLate
 				tally.continueStreak(&d, duties[i], 0)
 				duties[i] = d
-				pod.misses = append(pod.misses, miss{key: keys[i], epochs: d.blamedInRow})
+				pod.misses = append(pod.misses, miss{key: keys[i], epochs: d.blamedInRow, isFrequent: d.missesOften()})
 				if d.MissedInRow > 1 {
 					twice++
 				}
@@ -122,6 +124,57 @@ func TestNewLeadersNeitherDelayNorRedateADeadKey(t *testing.T) {
 		}
 		w.changeLeader(w.watcher.Summary(), Span{})
 	}
+}
+
+func TestRestartWithoutASummaryFindsADeadKeyAtOnce(t *testing.T) {
+	t.Parallel()
+	w := newDying(t, "files", 8, 1)
+	w.failingIn(20)
+	w.changeLeader(nil, Span{})
+	w.nextSlot()
+	require.EqualValues(t, 1, w.failingIn(20).Failing)
+}
+
+func TestKeyThatMissesOftenFailsAtTwoMissesInARow(t *testing.T) {
+	t.Parallel()
+	// From epoch 16 on, a dot is an attestation, m is a miss, and F is a reported miss.
+	for name, epochs := range map[string]string{
+		"two of every three": "mm.mF.mF.",
+		"four of eight":      "mm....mF",
+		"four of nine":       "mm.....mm",
+		"never two in a row": "m.m.m.m.m",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newDying(t, "files", 8, 1)
+			pattern := strings.Repeat(".", 16) + epochs + "..."
+			w.onChain = func(epoch, index uint64) bool { return index > 0 || pattern[epoch] == '.' }
+			for epoch := uint64(16); epoch < 16+uint64(len(epochs)); epoch++ {
+				require.Equal(t, pattern[epoch] == 'F', w.failingIn(epoch).Failing == 1, "epoch %d", epoch)
+			}
+		})
+	}
+}
+
+func TestOnlyUnexcusedMissesWithThePresentPodAreFrequent(t *testing.T) {
+	t.Parallel()
+	tally := &epochTally{epochRecord: &epochRecord{epochVotes: &epochVotes{}}, earlier: &Summary{}}
+	missOften := func(why string) (d KeyDuties) {
+		for range frequentMisses {
+			tally.epoch++
+			before := d
+			d = tally.carryOver(before, 0)
+			d.Why = why
+			tally.continueStreak(&d, before, 0)
+		}
+		return d
+	}
+	for why, counts := range map[string]bool{WhyLate: true, WhyPaused: false, WhyUnassigned: false} {
+		d := missOften(why)
+		require.Equal(t, counts, d.missesOften(), why)
+	}
+	withNewPod := tally.carryOver(missOften(WhyLate), 1)
+	require.False(t, withNewPod.missesOften())
 }
 
 func TestFaultThatAnOlderLeaderReportedGoesOnWithoutAStart(t *testing.T) {

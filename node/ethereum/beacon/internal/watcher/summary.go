@@ -108,6 +108,9 @@ type KeyDuties struct {
 	unexcusedMisses int
 	// blamedInRow is like unexcusedMisses, but includes misses without a pod.
 	blamedInRow int64
+	// unexcusedEpochs has a bit for each of the last eight epochs with a miss of the kind that
+	// unexcusedMisses counts. The lowest bit stands for Epoch.
+	unexcusedEpochs uint8
 	// isStartKnown is true if the epoch before the misses in a row was read.
 	isStartKnown bool
 	recent       RecentDuties

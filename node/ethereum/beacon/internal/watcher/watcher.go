@@ -158,9 +158,10 @@ func (w *Watcher) begin(earlier *Summary, withoutLeader Span, now time.Time) {
 		stopped = withoutLeader.From
 		w.update(func(s *Summary) { s.addOutage(withoutLeader) })
 	}
-	// Start by repeating the last epoch that was evaluated. A key counts as failing only after
-	// several misses in a row, so the first new epoch needs the results of the epoch before it.
-	w.next = max(w.clock.EpochAt(stopped), inclusionEpochs+1) - inclusionEpochs - 1
+	// A key counts as failing only after several misses in a row. So start by repeating the last
+	// epoch that was evaluated or, without a summary, enough epochs to find a dead key again.
+	const readBack = inclusionEpochs + chanceEpochs
+	w.next = max(w.clock.EpochAt(stopped), readBack) - readBack
 	if s := w.Summary(); s != nil && s.Epoch > 0 {
 		w.countedEpoch = s.Epoch
 		w.next = s.Epoch
