@@ -145,7 +145,7 @@ func worstRowFirst(a, b wire.EpochRow) int {
 // lastLoss returns the index of the last cell with a missed duty, or -1.
 func lastLoss(cells []wire.EpochCell) int {
 	for i, c := range slices.Backward(cells) {
-		if c.State == wire.EpochStateMissed || c.State == wire.EpochStatePartly || c.LostBlocks > 0 {
+		if lacksVotes(c) || c.LostBlocks > 0 {
 			return i
 		}
 	}

@@ -39,14 +39,6 @@ func (s *Service) newGridBuilder(view *fsm.View) *gridBuilder {
 	}
 }
 
-// stateOfCell counts an epoch as done if it lacks only what a healthy chain loses.
-func stateOfCell(exact epochs.State, attested, expected int) wire.EpochState {
-	if exact == epochs.Partly && wire.IsNormalLoss(attested, expected) {
-		return wire.EpochStateDone
-	}
-	return wire.EpochState(exact)
-}
-
 // markForgotten marks the unknown cells from before this node's start, as far as the row then had
 // its keys, and this node would have known their results.
 func (e *healthEvaluator) markForgotten(r *wire.EpochRow, pubkey []byte) {
@@ -92,7 +84,7 @@ func (b *gridBuilder) signedCells(signed []epochs.Cell) []wire.EpochCell {
 		}
 		c := signed[i]
 		cells[i] = wire.EpochCell{
-			State: stateOfCell(c.State, c.Attested, c.Expected), Source: wire.EpochSourceSigned,
+			State: wire.EpochState(c.State), Source: wire.EpochSourceSigned,
 			Attested: c.Attested, Expected: c.Expected, Blocks: c.Blocks,
 		}
 	}
@@ -101,8 +93,13 @@ func (b *gridBuilder) signedCells(signed []epochs.Cell) []wire.EpochCell {
 
 func (b *gridBuilder) cellsOfRow(h epochs.Holder) []wire.EpochCell {
 	cells := b.signedCells(b.cfg.Epochs.Row(h, b.first, b.now))
-	for i := range cells {
-		b.chain[b.first+int64(i)][h].override(&cells[i])
+	var failingFor int32
+	for i := range slices.Backward(cells) {
+		result := b.chain[b.first+int64(i)][h]
+		// A fault is recognized only epochs after it began.
+		failingFor = max(failingFor-1, result.failingFor)
+		result.failingFor = failingFor
+		result.override(&cells[i])
 	}
 	b.awaitChain(cells)
 	return cells

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -26,6 +27,8 @@ type chainResult struct {
 	// unlisted counts a pool's attestations by the pods for which the summary had no room. It is 0
 	// if one of these pods missed an attestation.
 	unlisted int32
+	// failingFor is the number of epochs in a row, up to this one, that a failing key has missed.
+	failingFor int32
 }
 
 // rememberChain keeps the summaries of all members, since a former leader can have the summary of
@@ -53,14 +56,17 @@ func (r *Reports) chainEpochs() chainEpochs {
 func (c chainEpochs) withSummary(epoch int64, s *beacon.Summary) chainEpochs {
 	results := make(map[epochs.Holder]chainResult)
 	listed := make(map[string]beacon.Counts)
+	failingFor := make(map[string]int32)
 	for _, g := range s.Pods {
 		listed[g.Pool] = listed[g.Pool].Plus(g.Counts)
+		failingFor[g.Pool] = max(failingFor[g.Pool], resultOfGroup(g).failingFor)
 		if g.Pod != "" {
 			results[epochs.Holder(g.Holder)] = resultOfGroup(g)
 		}
 	}
 	for _, g := range s.Pools {
 		r := resultOfGroup(g)
+		r.failingFor = max(r.failingFor, failingFor[g.Pool])
 		if g.MissedAttestations == listed[g.Pool].MissedAttestations {
 			r.unlisted = int32(g.Attested - listed[g.Pool].Attested) //nolint:gosec // they count keys
 		}
@@ -76,9 +82,15 @@ func (c chainEpochs) withSummary(epoch int64, s *beacon.Summary) chainEpochs {
 
 //nolint:gosec // they count keys
 func resultOfGroup(g beacon.Group) chainResult {
+	failingFor := min(g.Failing, 1)
+	for _, k := range cmp.Or(g.Missing, &beacon.Missing{}).Keys {
+		if k.IsFailing {
+			failingFor = max(failingFor, k.Epochs)
+		}
+	}
 	return chainResult{
 		attested: int32(g.Attested), missed: int32(g.MissedAttestations),
-		blocks: int32(g.Proposed), lostBlocks: int32(g.MissedProposals),
+		blocks: int32(g.Proposed), lostBlocks: int32(g.MissedProposals), failingFor: int32(failingFor),
 	}
 }
 
@@ -102,7 +114,10 @@ func (r chainResult) override(cell *wire.EpochCell) {
 	if expected == 0 {
 		return
 	}
-	state := stateOfCell(epochs.Judge(attested, expected), attested, expected)
+	state := wire.EpochState(epochs.Judge(attested, expected))
+	if r.failingFor == 0 && wire.IsNormalLoss(attested, expected) {
+		state = wire.EpochStateDone
+	}
 	if attested == 0 && cell.State == wire.EpochStatePaused {
 		state = wire.EpochStatePaused
 	}

@@ -119,7 +119,7 @@ func (e *healthEvaluator) holderPart(h shares.Holding) podPart {
 		slices.Concat(part.items, e.itemsByObject.inPod[h.Pod.FullName()], e.itemsAffectingPod(h, r, own)))
 	if !part.Shared {
 		part.results = r
-		e.worsenByCells(&part.judgedObject, e.cellsIfMissed(row))
+		e.worsenByCells(&part.judgedObject, e.cellsIfLacking(row))
 	}
 	return part
 }

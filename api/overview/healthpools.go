@@ -66,7 +66,7 @@ func (e *healthEvaluator) poolHealth(name string, parts []podPart) judgedObject 
 	o.Health = e.worsenByItems(own, append(items, e.signerOutageItems(r)...))
 	judged.ObjectHealth = o
 	if o.Shared {
-		e.worsenByCells(&judged, e.cellsIfMissed(holderOfObject(o)))
+		e.worsenByCells(&judged, e.cellsIfLacking(holderOfObject(o)))
 	}
 	return judged
 }

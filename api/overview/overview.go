@@ -7,6 +7,7 @@
 package overview
 
 import (
+	"cmp"
 	"math/big"
 	"net/http"
 	"slices"
@@ -263,7 +264,7 @@ func (s *Service) Overview(c access.Caller) wire.Overview {
 	o.Chain = last.chainFigures()
 	o.ChainDuties = last.chainDuties(view, &c)
 	o.Grid, o.Validators = e.gridOf(objects, nil, overviewRows)
-	o.Validators.Concern = e.validatorConcern(objects)
+	o.Validators.Concern = cmp.Or(e.validatorConcern(objects), o.Validators.Concern)
 	o.Notes = last.poolNotes(o.Keys.Pools)
 	if o.Keys.Pods > 0 {
 		o.Notes = append(o.Notes, last.gloasNotes(view, &c)...)

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"math"
 	"slices"
 
 	"github.com/keysteward/keysteward/api/wire"
@@ -13,26 +14,53 @@ type judgedObject struct {
 
 	// onDuty counts its keys, apart from those that are known to have no duties.
 	onDuty int
-	// isChance is set if only a single lost attestation keeps it from working.
-	isChance bool
+	// mayBeChance is set if only losses keep it from working that some of many rows have by chance.
+	// The verdict then goes by the total of all rows.
+	mayBeChance bool
+}
+
+const notAllValidatorsWork = "Not all validators work"
+
+// isBeyondChance reports whether an epoch lacks more attestations than is normal, and so many that
+// random losses of 0.3 % explain it less than once a year on mainnet.
+func isBeyondChance(attested, expected int) bool {
+	const (
+		lossRate = 0.003
+		rarely   = 1e-5
+	)
+	logFactorial := func(n int) float64 {
+		result, _ := math.Lgamma(float64(n + 1))
+		return result
+	}
+	lost := expected - attested
+	logChoices := logFactorial(expected) - logFactorial(attested) - logFactorial(lost)
+	isRare := logChoices+float64(lost)*math.Log(lossRate) < math.Log(rarely)
+	return isRare && !wire.IsNormalLoss(attested, expected)
 }
 
 // validatorConcern returns a headline if one of the caller's objects does not work. A shared pool
-// stands for its pods, whose twins can make up for them. A caller who does not see the pool has
-// only her pods to go by.
+// stands for its pods as long as one is left to make up for the others. A caller who does not see
+// the pool has only her pods to go by.
 func (e *healthEvaluator) validatorConcern(objects []judgedObject) (concern string) {
+	hasPodLeft := make(map[string]bool)
 	for _, o := range objects {
+		if o.Kind == wire.ObjectKindPod && o.Shared && o.Health.State != wire.HealthStateFailing {
+			hasPodLeft[holderOfObject(o.ObjectHealth).Pool] = true
+		}
+	}
+	for _, o := range objects {
+		pool := holderOfObject(o.ObjectHealth).Pool
 		isPod := o.Kind == wire.ObjectKindPod
 		hasRow := isPod != o.Shared
 		switch rank := o.Health.State.Rank(); {
-		case rank > wire.HealthStatePaused.Rank(), o.isChance:
-		case !hasRow && e.caller.HasPool(holderOfObject(o.ObjectHealth).Pool):
+		case rank > wire.HealthStatePaused.Rank(), o.mayBeChance:
+		case !hasRow && e.caller.HasPool(pool) && (!isPod || hasPodLeft[pool]):
 		case o.Health.State == wire.HealthStatePaused:
 			if concern == "" {
 				concern = "Signing is paused"
 			}
 		case hasRow:
-			return "Not all validators work"
+			return notAllValidatorsWork
 		default:
 			concern = "Not all pods work"
 		}
@@ -41,9 +69,11 @@ func (e *healthEvaluator) validatorConcern(objects []judgedObject) (concern stri
 }
 
 // countValidators adds up the newest finished cell of each row. The rows of a grid and their
-// objects have the same order.
+// objects have the same order. It sets the concern if chance does not explain the total losses.
 func (b *gridBuilder) countValidators(objects []judgedObject, rows []wire.EpochRow) (n wire.ValidatorCounts) {
 	listed, unlisted := b.chain.newestUnlisted(b.present - 1 - chainDelay)
+	lost := 0
+	hasSilentRow := false
 	for i, o := range objects {
 		var cell wire.EpochCell
 		if last := newestFinished(rows[i].Cells); last >= 0 {
@@ -58,6 +88,15 @@ func (b *gridBuilder) countValidators(objects []judgedObject, rows []wire.EpochR
 		n.Expected += cell.Expected
 		n.Attested += min(cell.Attested, cell.Expected)
 		n.Unknown += max(0, o.onDuty-cell.Expected)
+		isExcused := cell.State == wire.EpochStatePaused || o.Health.State == wire.HealthStateWaiting || o.onDuty == 0
+		if !isExcused && cell.Attested < cell.Expected {
+			lost += cell.Expected - cell.Attested
+			hasSilentRow = hasSilentRow || (cell.Attested == 0 && cell.Source == wire.EpochSourceSigned)
+		}
+	}
+	rest := n.Expected - lost
+	if isBeyondChance(rest, n.Expected) || (hasSilentRow && !wire.IsNormalLoss(rest, n.Expected)) {
+		n.Concern = notAllValidatorsWork
 	}
 	return n
 }

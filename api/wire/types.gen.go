@@ -2869,7 +2869,7 @@ type EpochCell struct {
 	//
 	// | state | meaning |
 	// | --- | --- |
-	// | `done` | the keys that had to attest did, apart from normal losses: a minority of at most one key and 2 % |
+	// | `done` | the keys that had to attest did, apart from normal losses on the chain: a minority of at most one key and 2 %, while no key is failing |
 	// | `partly` | fewer did |
 	// | `missed` | none did |
 	// | `paused` | none did, and they were paused |
@@ -2918,7 +2918,7 @@ type EpochSource string
 //
 // | state | meaning |
 // | --- | --- |
-// | `done` | the keys that had to attest did, apart from normal losses: a minority of at most one key and 2 % |
+// | `done` | the keys that had to attest did, apart from normal losses on the chain: a minority of at most one key and 2 %, while no key is failing |
 // | `partly` | fewer did |
 // | `missed` | none did |
 // | `paused` | none did, and they were paused |
