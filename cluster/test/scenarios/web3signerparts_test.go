@@ -131,7 +131,8 @@ func rawFile(secret string) string {
 	return fmt.Sprintf("type: file-raw\nprivateKey: %q\n", "0x"+secret)
 }
 
-// writeVaultFiles varies the ending and the quotes, and adds two files that name no validator in use.
+// writeVaultFiles varies the ending and the quotes, and adds two files that name no validator in
+// use.
 func (w *web3signer) writeVaultFiles() {
 	w.write("keys/c.yaml", vaultFile(w.inVault[0]))
 	w.write("keys/d.yml", strings.ReplaceAll(vaultFile(w.inVault[1]), `"`, ""))
