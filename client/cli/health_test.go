@@ -170,6 +170,7 @@ func TestGetPodsFiltersByHealth(t *testing.T) {
 		listed := sh.prints(t, "get pods --health failing")
 		require.Contains(t, listed, "validator-1")
 		require.NotContains(t, listed, "validator-0")
+		require.Equal(t, listed, sh.prints(t, "describe pods --health failing"))
 		sh.rejects(t, "get pods --health ill", ExitUsage, "choose one of failing")
 	}
 	cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {

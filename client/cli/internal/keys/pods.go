@@ -21,7 +21,10 @@ import (
 // prints the same as [AssignmentsCommand], because existing scripts parse that output.
 func PodsCommand(a *kit.App) *cobra.Command {
 	l := &podListing{app: a}
-	cmd := l.command("List pods with their health; in a pipe, list their keys", l.list)
+	return l.byHealth(l.command("List pods with their health; in a pipe, list their keys", l.list))
+}
+
+func (l *podListing) byHealth(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringVar(&l.health, "health", "", "show only pods with this health: "+strings.Join(healthStates, ", "))
 	kit.Complete(cmd, "health", healthStates...)
 	kit.WithoutVariable(cmd, "health")
@@ -50,10 +53,11 @@ func (l *podListing) withWantedHealth(
 	return slices.DeleteFunc(list, isOther), nil
 }
 
-// DescribePodCommand returns "describe pod". Without a pod's name, it behaves like [PodsCommand].
+// DescribePodCommand returns "describe pod". Without a pod's name, or with --health, it behaves
+// like [PodsCommand].
 func DescribePodCommand(a *kit.App) *cobra.Command {
 	l := &podListing{app: a}
-	return l.command("Show a pod's health, latest epochs, keys and events", l.describe)
+	return l.byHealth(l.command("Show a pod's health, latest epochs, keys and events", l.describe))
 }
 
 // wantsPodsTable reports whether the command line asks for a table of pods, not of assignments.
@@ -160,7 +164,7 @@ func (l *podListing) podsTable(g *kit.Grid, rows []podRow) {
 
 func (l *podListing) describe(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 	hasName := len(args) > 0 || l.OnlyPod != ""
-	if !hasName || !l.wantsPodsTable(cmd) {
+	if !hasName || l.health != "" || !l.wantsPodsTable(cmd) {
 		return l.list(ctx, cmd, c, args)
 	}
 	list, err := l.read(ctx, c)
