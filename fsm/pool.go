@@ -129,6 +129,11 @@ func (v *View) Pools() iter.Seq[*fsmpb.Pool] {
 	}
 }
 
+// AllPools is [View.Pools] with the deleted pools.
+func (v *View) AllPools() iter.Seq[*fsmpb.Pool] {
+	return rows[*fsmpb.Pool](v.txn, tablePools, indexName)
+}
+
 // PoolByID returns the pool with the ID. It returns nil for the IDs of [DefaultPool] and [NoPool].
 func (v *View) PoolByID(id uint32) *fsmpb.Pool {
 	if id == 0 {

@@ -29,6 +29,9 @@ func (s *Service) ownerItems(view *fsm.View, now time.Time) (items []item) {
 		if limit := s.cfg.MaxExitsPerDay; limit > 0 && view.ExitsToday(pool.GetId()) >= int(limit) {
 			items = append(items, exitLimitItem(name, limit))
 		}
+	}
+	// Deleting a pool brings back no secret that has left it, so its warning stays.
+	for pool := range view.AllPools() {
 		if at := pool.GetKeystoresAllowedWallMs(); at > 0 && now.Sub(httpserver.Time(at)) < keystoresNotice {
 			items = append(items, keystoresAllowedItem(pool))
 		}
@@ -66,10 +69,15 @@ func keystoresAllowedItem(pool *fsmpb.Pool) item {
 			"This item ends after a day.",
 		command: "keysteward audit list",
 	}
-	if pool.GetSettings().GetNoKeystores() {
+	switch {
+	case pool.GetDeleted():
+		it.text = pool.GetKeystoresAllowedBy() + " changed spec.keystores from false. The pool was then deleted."
+	case pool.GetSettings().GetNoKeystores():
 		it.text = pool.GetKeystoresAllowedBy() + " changed spec.keystores from false. It is false again."
-		it.action = "Check the audit log for secrets that left the cluster in between. This item ends after a day."
+	default:
+		return it
 	}
+	it.action = "Check the audit log for secrets that left the cluster in between. This item ends after a day."
 	return it
 }
 

@@ -73,6 +73,8 @@ func TestLiftedBanOnKeystoresIsShownForADay(t *testing.T) {
 		require.Contains(h, changed.Warnings[0], "allows keystores")
 		h.advance(23 * time.Hour)
 		require.Contains(h, h.requireAttention("keystores-allowed")[0].Text, "the-admin")
+		h.admin(http.MethodDelete, "/v1/pools/a", "", http.StatusNoContent)
+		require.Contains(h, h.requireAttention("keystores-allowed")[0].Text, "then deleted")
 		h.advance(time.Hour + time.Second)
 		h.requireAttention("")
 	})
