@@ -47,7 +47,10 @@ func TestFollowersThatCannotReachEachOtherTolerateNoFailure(t *testing.T) {
 		for _, p := range append(followers, l) {
 			p.awaitTolerance(0)
 		}
-		require.True(t, l.node.Status().LinkIsBroken(followers[0].node.ID(), followers[1].node.ID()))
+		// One direction is enough for the tolerance. The other can be reported a poll later.
+		eventually(t, "the leader names the link", func() bool {
+			return l.node.Status().LinkIsBroken(followers[0].node.ID(), followers[1].node.ID())
+		})
 		requireMembershipError(t, l.cluster.Remove(t.Context(), alice(), l.node.ID(), true),
 			node.QuorumAtRisk, "no unsealed voter would reach a majority")
 		require.True(t, l.node.Leads())
