@@ -30,7 +30,7 @@ var (
 	DepositsWaiting = declare(Kind{
 		code: "deposits-waiting", severity: warning, area: wire.AreaDeposits,
 		alert: "KeystewardDepositsWait", runbook: remedyTable,
-		when: "deposits have [waited](../validators/deposits.md#why-deposits-wait) for 30 seconds",
+		when: "deposits have [waited](../runbook.md#deposits-wait) for 30 seconds",
 		notes: []string{"The item waits 15 to 60 minutes if the reason is syncing or indexing. " +
 			"Limits that you set count only while pods wait."},
 	})

@@ -40,6 +40,22 @@ func documentation(t *testing.T) map[string]string {
 	return texts
 }
 
+// documentationWithDesigns also returns the DESIGN.md files.
+func documentationWithDesigns(t *testing.T) map[string]string {
+	t.Helper()
+	texts := documentation(t)
+	for _, pattern := range []string{"*/DESIGN.md", "*/*/DESIGN.md", "*/*/*/DESIGN.md"} {
+		pages, err := fs.Glob(os.DirFS(filepath.Join("..", "..")), pattern)
+		require.NoError(t, err)
+		for _, page := range pages {
+			text, err := os.ReadFile(filepath.Join("..", "..", page))
+			require.NoError(t, err)
+			texts[page] = string(text)
+		}
+	}
+	return texts
+}
+
 var (
 	// shownCommand is a command in an indented block, or within a sentence.
 	shownCommand = regexp.MustCompile("(?m)^ {4,}keysteward (.*)$|`keysteward ([^`]+)`")
@@ -183,16 +199,7 @@ var (
 
 func TestDocumentationLinksExist(t *testing.T) {
 	t.Parallel()
-	texts := documentation(t)
-	for _, pattern := range []string{"*/DESIGN.md", "*/*/DESIGN.md", "*/*/*/DESIGN.md"} {
-		pages, err := fs.Glob(os.DirFS(filepath.Join("..", "..")), pattern)
-		require.NoError(t, err)
-		for _, page := range pages {
-			text, err := os.ReadFile(filepath.Join("..", "..", page))
-			require.NoError(t, err)
-			texts[page] = string(text)
-		}
-	}
+	texts := documentationWithDesigns(t)
 	anchors := make(map[string]bool)
 	for page, text := range texts {
 		for _, m := range heading.FindAllStringSubmatch(text, -1) {

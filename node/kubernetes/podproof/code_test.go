@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestEndedBy checks the table in docs/validators/fixed-keys.md.
+// TestEndedBy checks the table in docs/runbook.md.
 func TestEndedBy(t *testing.T) {
 	t.Parallel()
 	const (
