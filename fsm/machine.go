@@ -48,6 +48,7 @@ type StateMachine struct {
 type store struct {
 	db       *memdb.MemDB
 	replaced chan struct{}
+	ordinals ordinalTable
 }
 
 // Result is the answer to a command. It has a refusal if the state does not allow the command.

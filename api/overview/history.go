@@ -58,9 +58,13 @@ func (h *auditHistory) read(view *fsm.View, now time.Time) {
 			if h.resumed == nil {
 				h.resumed = make(recentPauses)
 			}
-			h.resumed[a.GetObject()] = httpserver.Time(a.GetWallMs())
+			for one := range view.Unfold(a) {
+				h.resumed[one.GetObject()] = httpserver.Time(a.GetWallMs())
+			}
 		case auditaction.KeyRetire:
-			h.events = append(h.events, retirementItems(view, a)...)
+			for one := range view.Unfold(a) {
+				h.events = append(h.events, retirementItems(view, one)...)
+			}
 		case auditaction.StakeIgnored:
 			h.events = append(h.events, ignoredStakeChangeItem(a))
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/attention"
+	"github.com/keysteward/keysteward/api/events"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/format"
@@ -75,4 +76,20 @@ func (ov *fullOverview) gloasNotes(view *fsm.View, c *access.Caller) (notes []st
 			"Part of the checklist for Gloas in docs/validators/forks.md is unchecked. "+ov.uncheckedForGloas(view))
 	}
 	return notes
+}
+
+// auditNotes says how far the audit log reaches back, if no member writes an audit file. A member
+// that has never answered does not count, and one of an older version may write a file.
+func (ov *fullOverview) auditNotes(view *fsm.View) []string {
+	answered := false
+	for _, r := range ov.reports {
+		if r.ID != "" && !r.WithoutAuditFile {
+			return nil
+		}
+		answered = answered || r.ID != ""
+	}
+	if !answered {
+		return nil
+	}
+	return []string{events.RetentionNote(view, ov.at)}
 }

@@ -273,6 +273,7 @@ func (s *Service) Overview(c access.Caller) wire.Overview {
 		o.Cluster = withoutDetails(o.Cluster)
 		return o
 	}
+	o.Notes = append(o.Notes, last.auditNotes(view)...)
 	o.Money = s.moneyFigures(view.DepositStatus().GetFunds())
 	o.Duties = last.dutyCounts()
 	o.Confirmations = last.confirmations()

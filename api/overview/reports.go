@@ -79,6 +79,8 @@ type Report struct {
 	OtherGenesis *beacon.OtherGenesis `json:"otherGenesis,omitempty"`
 	// WithoutExecution is true if the member has no execution client.
 	WithoutExecution bool `json:"withoutExecution,omitempty"`
+	// WithoutAuditFile is true if the member runs without --audit-file.
+	WithoutAuditFile bool `json:"withoutAuditFile,omitempty"`
 	// Chain summarizes the duties on the chain. It dates from the last time that this member was
 	// the leader.
 	Chain *beacon.Summary `json:"chain,omitempty"`

@@ -69,6 +69,7 @@ func (c *components) ownReport(version string) overview.Report {
 		Failing: make(map[string]string), Backups: wire.Backups{Node: c.node.ID()},
 	}
 	r.DiskFree, r.DiskTotal = c.node.Disk().Space()
+	r.WithoutAuditFile = c.auditFile == nil
 	r.DiskHangs = c.node.DiskHangs() != nil
 	r.SuspectClocks = c.node.WallClock().Suspects()
 	for _, check := range append(c.node.Checks(), c.readinessNotes()...) {
