@@ -323,6 +323,8 @@ func copyMeta(m *fsmpb.Meta) *fsmpb.Meta {
 		LiftedSuspensions:     m.GetLiftedSuspensions(),
 		HighestJustified:      m.GetHighestJustified(),
 		FormerJustified:       m.GetFormerJustified(),
+		GraveChanges:          m.GetGraveChanges(),
+		LastWithdrawal:        m.GetLastWithdrawal(),
 	}
 	if unknown := m.ProtoReflect().GetUnknown(); len(unknown) > 0 {
 		// Counters that a later version has added must be kept.

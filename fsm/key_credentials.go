@@ -49,6 +49,7 @@ func (v *View) wasMadeCompounding(k *fsmpb.Key) bool {
 
 func (w keyTxn) observeCredentials(k *fsmpb.Key, credentials []byte) {
 	if len(credentials) == credentialsLength {
+		w.recordFirstAddress(k, credentials)
 		mustInsert(w.txn, tableCredentials, &fsmpb.ObservedCredentials{Pubkey: k.GetPubkey(), Credentials: credentials})
 	}
 }

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -20,7 +19,7 @@ func (w keyTxn) exportKeys(c *fsmpb.ExportKeys) Result {
 	retired := newRetirement()
 	for _, pubkey := range c.GetPubkeys() {
 		w.retireExported(retired, w.key(pubkey), c.GetExportId())
-		w.record(auditaction.KeyExport, hexName(pubkey), c.GetExportId())
+		w.recordExport(w.key(pubkey), c.GetExportId())
 	}
 	w.detachRetiredKeys(retired)
 	w.assignKeys()
@@ -108,8 +107,7 @@ func (w keyTxn) reimportRetiredKey(old *fsmpb.Key, sealed []byte, pool uint32, c
 	w.markHistoryUnknown(k.GetPubkey())
 	w.record(auditaction.KeyImport, hexName(k.GetPubkey()), "was retired: "+old.GetRetiredReason())
 	if PoolID(old) != PoolID(k) && w.follows(recordsListKeys) {
-		w.record(auditaction.KeyMove, hexName(k.GetPubkey()),
-			audit.Move{From: w.view().PoolOf(old), To: w.view().PoolOf(k)}.String())
+		w.recordMove(old, PoolID(k))
 	}
 	return true
 }

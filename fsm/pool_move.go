@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -88,8 +87,7 @@ func (v *View) ForeseeMove(c *fsmpb.MoveKeys) (MoveEffects, *Refusal) {
 func (w poolTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool, mayFollow func(*fsmpb.Pod) bool) {
 	var freed []*fsmpb.Key
 	for _, old := range keys {
-		detail := audit.Move{From: w.view().PoolOf(old), To: cmp.Or(pool.GetName(), DefaultPool)}
-		w.record(auditaction.KeyMove, hexName(old.GetPubkey()), detail.String())
+		w.recordMove(old, pool.GetId())
 		k := copyKey(w.key(old.GetPubkey()))
 		w.enterPool(k, pool.GetId(), w.poolsThatCount(k))
 		w.putKey(k)

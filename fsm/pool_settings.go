@@ -25,16 +25,7 @@ func (w poolTxn) putPool(c *fsmpb.PutPool) Result {
 	if refusal := w.storePool(c.GetName(), s); refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	detail := audit.Pool{
-		External: s.GetExternal(), Credentials: CredentialsOf(s), AmountGwei: s.GetAmountGwei(),
-		FeeRecipient: s.GetFeeRecipient(), GasLimit: s.GetGasLimit(), Graffiti: s.GetGraffiti(),
-		MaxKeys: uint64(s.GetMaxKeys()), Copies: uint64(s.GetCopies()), SharedKeys: uint64(s.GetSharedKeys()),
-		PauseOnSlashing: s.GetPauseOnSlashing(), Namespaces: s.GetNamespaces(), Groups: s.GetGroups(),
-	}
-	if s.GetNoKeystores() || old.GetSettings().GetNoKeystores() {
-		detail.Keystores = new(!s.GetNoKeystores())
-	}
-	w.record(auditaction.PoolPut, c.GetName(), truncate(detail.String()))
+	w.recordSettings(c.GetName(), old.GetSettings(), s)
 	if !proto.Equal(old.GetSettings().GetBidding(), s.GetBidding()) {
 		w.record(auditaction.PoolBuilders, c.GetName(), truncate(biddingDetail(s.GetBidding())))
 	}
@@ -46,6 +37,27 @@ func (w poolTxn) putPool(c *fsmpb.PutPool) Result {
 		w.keys().withdrawKeystoreRequests(poolByName(w.txn, c.GetName()).GetId())
 	}
 	return Result{}
+}
+
+// recordSettings records a pool's new settings. The former ones (old) are nil for a new name. A
+// deleted pool keeps them, so deleting it and creating it again hides no change of an address.
+func (w poolTxn) recordSettings(name string, old, s *fsmpb.PoolSettings) {
+	detail := audit.Pool{
+		External: s.GetExternal(), Credentials: CredentialsOf(s), AmountGwei: s.GetAmountGwei(),
+		FeeRecipient: s.GetFeeRecipient(), GasLimit: s.GetGasLimit(), Graffiti: s.GetGraffiti(),
+		MaxKeys: uint64(s.GetMaxKeys()), Copies: uint64(s.GetCopies()), SharedKeys: uint64(s.GetSharedKeys()),
+		PauseOnSlashing: s.GetPauseOnSlashing(), Namespaces: s.GetNamespaces(), Groups: s.GetGroups(),
+	}
+	if s.GetNoKeystores() || old.GetNoKeystores() {
+		detail.Keystores = new(!s.GetNoKeystores())
+	}
+	if old != nil {
+		detail.FormerFeeRecipient = w.noteAddressChange(graveFeeRecipient,
+			old.GetFeeRecipient(), s.GetFeeRecipient())
+		detail.FormerWithdrawal = w.noteAddressChange(graveWithdrawalAddress,
+			old.GetWithdrawalAddress(), s.GetWithdrawalAddress())
+	}
+	w.record(auditaction.PoolPut, name, truncate(detail.String()))
 }
 
 // biddingDetail describes a pool's builders for a separate audit record, because they would not fit

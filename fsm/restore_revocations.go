@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -201,10 +202,14 @@ func (w restoreTxn) keepFeeRecipients() {
 			continue
 		}
 		kept := p.GetDisputed().GetDiscarded().GetFeeRecipient()
+		detail := hexName(kept)
+		if former := w.noteAddressChange(graveFeeRecipient, p.GetSettings().GetFeeRecipient(), kept); former != "" {
+			detail = audit.Address(kept) + ", was " + former
+		}
 		p = proto.CloneOf(p)
 		p.Settings.FeeRecipient = kept
 		mustInsert(w.txn, tablePools, p)
-		w.record(auditaction.PoolKeepFeeRecipient, p.GetName(), hexName(kept))
+		w.record(auditaction.PoolKeepFeeRecipient, p.GetName(), detail)
 	}
 }
 

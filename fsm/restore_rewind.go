@@ -20,6 +20,9 @@ func (w restoreTxn) rewind(c *fsmpb.FinishRestore, backup *View, old *entryTxn) 
 		return refusal
 	}
 	w.keepMembership(old)
+	w.meta.LastWithdrawal = old.meta.GetLastWithdrawal()
+	w.meta.GraveChanges = old.meta.GetGraveChanges()
+	w.countGraveChange(graveRestore)
 	w.dropStaged()
 	for _, r := range collectRows(rowsFrom[*fsmpb.Request](w.txn, tableRequests, nil)) {
 		mustDelete(w.txn, tableRequests, r)
@@ -74,6 +77,7 @@ func (w restoreTxn) rewind(c *fsmpb.FinishRestore, backup *View, old *entryTxn) 
 		w.keepRevocations(c, backup, old)
 	}
 	w.rewindClouds()
+	w.recordRevertedAddresses(old)
 	return nil
 }
 

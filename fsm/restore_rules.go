@@ -34,9 +34,9 @@ var restoreRules = map[string]restoreRule{
 		fromBackup: "cluster_id cluster_time_ms next_request next_deposit " +
 			"final_block network seal next_signing_refusal audit_kept audit_refusals " +
 			"audit_refusals_at_ms audit_left_out last_unnamed_generation lifted_suspensions",
-		fromDiscarded: "feature_level mark",
+		fromDiscarded: "feature_level mark last_withdrawal",
 		merged: "fence next_index next_key generation restore offers next_remote_pod " +
-			"running_hash applied_index applied_term highest_justified former_justified",
+			"running_hash applied_index applied_term highest_justified former_justified grave_changes",
 		madeSafe: "key_counts deposit_counts next_audit first_audit audit_anchor",
 		dropped:  "session session_node seed_search staging",
 	}},

@@ -214,4 +214,7 @@ const (
 	// Another genesis is refused while the history of a key with an outside signer counts the
 	// former genesis's epochs. After any other doubtful change, keys get a new watermark.
 	historiesBelongToTheirGenesis rule = NetworkChangeLevel
+	// Grave changes are counted. Their records have the former address, or the pool that a key has
+	// left (audit_grave.go).
+	graveChangesAreTold rule = NetworkChangeLevel
 )

@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -53,8 +54,12 @@ func (w clusterTxn) setMember(c *fsmpb.SetMember) Result {
 	if proto.Equal(old, m) {
 		return Result{}
 	}
+	detail := strings.TrimSpace(m.GetApiUrl() + " " + m.GetDepositSettings())
+	if former := w.noteDefaultWithdrawal(old, m); former != "" {
+		detail += audit.FormerWithdrawal + former
+	}
 	mustInsert(w.txn, tableMembers, m)
-	w.record(auditaction.MemberSet, m.GetNodeId(), strings.TrimSpace(m.GetApiUrl()+" "+m.GetDepositSettings()))
+	w.record(auditaction.MemberSet, m.GetNodeId(), detail)
 	return Result{}
 }
 
@@ -64,6 +69,7 @@ func (w clusterTxn) removeMember(c *fsmpb.RemoveMember) Result {
 	if m == nil {
 		return Result{}
 	}
+	w.noteDefaultWithdrawal(m, nil)
 	mustDelete(w.txn, tableMembers, m)
 	w.record(auditaction.MemberRemove, id, "")
 	return Result{}

@@ -116,6 +116,9 @@ func (w tokenTxn) createToken(c *fsmpb.CreateToken) Result {
 	}
 	mustInsert(w.txn, tableTokens, t)
 	w.record(auditaction.TokenCreate, t.GetId(), tokenText(t))
+	if t.GetRole() == "admin" {
+		w.countGraveChange(graveAdminToken)
+	}
 	return Result{Value: t}
 }
 

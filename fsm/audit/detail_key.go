@@ -53,16 +53,50 @@ func ParseRetirement(detail string) (_ Retirement, ok bool) {
 }
 
 // Move names the pools between which a key was moved. The API allows no spaces in these names.
-type Move struct{ From, To string }
+type Move struct {
+	From, To string
+	// Fees is the [AddressChange] of the key's fee recipient. It is empty below feature level 13.
+	Fees string
+}
 
 // String returns the stored form.
-func (m Move) String() string { return m.From + " to " + m.To }
+func (m Move) String() string {
+	if m.Fees == "" {
+		return m.From + " to " + m.To
+	}
+	return m.From + " to " + m.To + "; " + m.Fees
+}
 
 // ParseMove reverses [Move.String].
 func ParseMove(detail string) (_ Move, ok bool) {
-	from, to, found := strings.Cut(detail, " to ")
+	pools, fees, _ := strings.Cut(detail, "; ")
+	from, to, found := strings.Cut(pools, " to ")
 	if !found {
 		return Move{}, false
 	}
-	return Move{From: from, To: to}, true
+	return Move{From: from, To: to, Fees: fees}, true
+}
+
+// Export is the detail of a record that says that a key's secret has left the cluster.
+type Export struct {
+	// ID identifies the export. The API allows only a UUID.
+	ID string
+	// Pool is the key's pool at that time. It is empty below feature level 13.
+	Pool string
+}
+
+const fromPool = "; from pool "
+
+// String returns the stored form.
+func (e Export) String() string {
+	if e.Pool == "" {
+		return e.ID
+	}
+	return e.ID + fromPool + e.Pool
+}
+
+// ParseExport reverses [Export.String].
+func ParseExport(detail string) (e Export, ok bool) {
+	e.ID, e.Pool, _ = strings.Cut(detail, fromPool)
+	return e, e.ID != ""
 }

@@ -20,15 +20,26 @@ type Pool struct {
 	// The API allows no spaces or commas in Namespaces and Groups.
 	Namespaces, Groups []string
 	Graffiti           string
+	// FormerFeeRecipient and FormerWithdrawal are the results of [Address] for the addresses that
+	// the record replaces. They are empty if the address is unchanged, and below feature level 13.
+	FormerFeeRecipient, FormerWithdrawal string
 }
 
 // String returns the stored form.
 func (p Pool) String() string {
 	detail := fmt.Sprintf(
 		"external=%t credentials=%x gwei=%d fee-recipient=%x "+
-			"gas-limit=%d max-keys=%d copies=%d keys=%d pause-on-slashing=%t namespaces=%s",
+			"gas-limit=%d max-keys=%d copies=%d keys=%d pause-on-slashing=%t",
 		p.External, p.Credentials, p.AmountGwei, p.FeeRecipient, p.GasLimit, p.MaxKeys, p.Copies,
-		p.SharedKeys, p.PauseOnSlashing, strings.Join(p.Namespaces, ","))
+		p.SharedKeys, p.PauseOnSlashing)
+	// The former addresses precede the lists, so that truncation cannot remove them.
+	if p.FormerFeeRecipient != "" {
+		detail += " former-fee-recipient=" + p.FormerFeeRecipient
+	}
+	if p.FormerWithdrawal != "" {
+		detail += " former-withdrawal=" + p.FormerWithdrawal
+	}
+	detail += " namespaces=" + strings.Join(p.Namespaces, ",")
 	if p.Keystores != nil {
 		detail = fmt.Sprintf("keystores=%t %s", *p.Keystores, detail)
 	}
@@ -57,6 +68,12 @@ func ParsePool(detail string) (p Pool, ok bool) {
 	p.Copies = f.number("copies")
 	p.SharedKeys = f.number("keys")
 	p.PauseOnSlashing = f.flag("pause-on-slashing")
+	if f.skip("former-fee-recipient") {
+		p.FormerFeeRecipient = f.word()
+	}
+	if f.skip("former-withdrawal") {
+		p.FormerWithdrawal = f.word()
+	}
 	p.Namespaces = f.list("namespaces")
 	p.Groups = f.list("groups")
 	if f.skip("graffiti") {

@@ -28,6 +28,13 @@ func TestDetailsKeepTheirStoredForm(t *testing.T) {
 	requireStoredAs(t, ParseRetirement, Retirement{"slashed", "seen", &Pod{"ns", "a", "1"}},
 		"slashed: seen; held by ns/a with UID 1")
 	requireStoredAs(t, ParseMove, Move{From: "to", To: "(none)"}, "to to (none)")
+	requireStoredAs(t, ParseMove, Move{"a", "b", AddressChange("fee recipient", nil, []byte{1})},
+		"a to b; fee recipient 0x01, was none")
+	requireStoredAs(t, ParseExport, Export{ID: "e"}, "e")
+	requireStoredAs(t, ParseExport, Export{ID: "e", Pool: "a"}, "e; from pool a")
+	requireStoredAs(t, ParsePool, Pool{FormerFeeRecipient: "none", FormerWithdrawal: "0x01"},
+		"external=false credentials= gwei=0 fee-recipient= gas-limit=0 max-keys=0 copies=0 keys=0 "+
+			"pause-on-slashing=false former-fee-recipient=none former-withdrawal=0x01 namespaces=")
 	requireStoredAs(t, ParseStakePlan, StakePlan{"c1", "KIND_TOP_UP", 5, []byte{0xab}},
 		"c1: KIND_TOP_UP gwei=5 target=ab")
 	requireStoredAs(t, ParseStakeResult, StakeResult{"c1", "STATE_FINAL", []byte{0xcd}, ""},

@@ -83,6 +83,7 @@ var (
 	KeyActive         = declare("key.active", Plain, "Key active after its confirmation")
 	KeyAdopt          = declare("key.adopt", Arrival, "Key adopted")
 	KeyConfirmChain   = declare(audit.ActionConfirmChain, KeyList, "Chain of former signers confirmed")
+	KeyCredentials    = declare("key.credentials", Plain, "Withdrawal address set on the chain")
 	KeyDepositFound   = declare("key.deposit-found", Plain, "Deposit found")
 	KeyDepositMissing = declare("key.deposit-missing", Plain, "Deposit missing")
 	KeyDisclose       = declare("key.disclose", Disclosure, "Keystores downloaded")
@@ -119,6 +120,7 @@ var (
 	PoolLeave            = declare("pool.leave", Progress, "Pod left a shared pool")
 	PoolPod              = declare("pool.pod", Progress, "Pod of a shared pool changed")
 	PoolPut              = declare(audit.ActionPutPool, Plain, "Pool applied")
+	PoolRevert           = declare("pool.revert", Progress, "Addresses of a pool changed by a restore")
 )
 
 // These actions concern deposits and stakes.

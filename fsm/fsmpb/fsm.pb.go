@@ -8614,10 +8614,14 @@ type Meta struct {
 	// The last sequence number used for a RemotePod.
 	NextRemotePod uint64 `protobuf:"varint,73,opt,name=next_remote_pod,json=nextRemotePod,proto3" json:"next_remote_pod,omitempty"`
 	// The upload of a backup that is in progress.
-	Staging       *Staging `protobuf:"bytes,71,opt,name=staging,proto3" json:"staging,omitempty"`
-	Offers        *Offers  `protobuf:"bytes,80,opt,name=offers,proto3" json:"offers,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Staging *Staging `protobuf:"bytes,71,opt,name=staging,proto3" json:"staging,omitempty"`
+	Offers  *Offers  `protobuf:"bytes,80,opt,name=offers,proto3" json:"offers,omitempty"`
+	// The number of grave changes of each kind (audit_grave.go).
+	GraveChanges []uint64 `protobuf:"varint,90,rep,packed,name=grave_changes,json=graveChanges,proto3" json:"grave_changes,omitempty"`
+	// Where the stakes of the default pool return to, according to the last member that announced it.
+	LastWithdrawal string `protobuf:"bytes,91,opt,name=last_withdrawal,json=lastWithdrawal,proto3" json:"last_withdrawal,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Meta) Reset() {
@@ -8907,6 +8911,20 @@ func (x *Meta) GetOffers() *Offers {
 		return x.Offers
 	}
 	return nil
+}
+
+func (x *Meta) GetGraveChanges() []uint64 {
+	if x != nil {
+		return x.GraveChanges
+	}
+	return nil
+}
+
+func (x *Meta) GetLastWithdrawal() string {
+	if x != nil {
+		return x.LastWithdrawal
+	}
+	return ""
 }
 
 // Offers tracks the seed indexes of the keys that other parties pay for.
@@ -18362,7 +18380,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x06format\x18\x01 \x01(\rR\x06format\";\n" +
 	"\aTrailer\x12\x18\n" +
 	"\arecords\x18\x01 \x01(\x04R\arecords\x12\x16\n" +
-	"\x06sha256\x18\x02 \x01(\fR\x06sha256\"\xe3\v\n" +
+	"\x06sha256\x18\x02 \x01(\fR\x06sha256\"\xb1\f\n" +
 	"\x04Meta\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x18\n" +
@@ -18411,7 +18429,9 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x14next_signing_refusal\x18H \x01(\x04R\x12nextSigningRefusal\x12&\n" +
 	"\x0fnext_remote_pod\x18I \x01(\x04R\rnextRemotePod\x124\n" +
 	"\astaging\x18G \x01(\v2\x1a.keysteward.fsm.v1.StagingR\astaging\x121\n" +
-	"\x06offers\x18P \x01(\v2\x19.keysteward.fsm.v1.OffersR\x06offers\"\x96\x01\n" +
+	"\x06offers\x18P \x01(\v2\x19.keysteward.fsm.v1.OffersR\x06offers\x12#\n" +
+	"\rgrave_changes\x18Z \x03(\x04R\fgraveChanges\x12'\n" +
+	"\x0flast_withdrawal\x18[ \x01(\tR\x0elastWithdrawal\"\x96\x01\n" +
 	"\x06Offers\x12\x12\n" +
 	"\x04used\x18\x01 \x01(\x04R\x04used\x12\x18\n" +
 	"\aunknown\x18\x02 \x01(\bR\aunknown\x12\x1c\n" +
