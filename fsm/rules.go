@@ -214,6 +214,8 @@ const (
 	// Another genesis is refused while the history of a key with an outside signer counts the
 	// former genesis's epochs. After any other doubtful change, keys get a new watermark.
 	historiesBelongToTheirGenesis rule = NetworkChangeLevel
+	// An access token can have the role auditor.
+	auditorsHaveTokens rule = NetworkChangeLevel
 	// Grave changes are counted. Their records have the former address, or the pool that a key has
 	// left (audit_grave.go).
 	graveChangesAreTold rule = NetworkChangeLevel

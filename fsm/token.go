@@ -33,8 +33,13 @@ func isPodToken(t *fsmpb.Token, level uint32) bool {
 		oneNamespace && validPod && t.GetMaxKeys() > 0
 }
 
-// tokenRoles lists the roles that an access token can have, apart from "user" and "pod".
+// tokenRoles lists the roles that an access token can have at every feature level.
 var tokenRoles = []string{"admin", "operator", "viewer"}
+
+func hasValidRole(t *fsmpb.Token, level uint32) bool {
+	isAuditor := auditorsHaveTokens.holdsAt(level) && t.GetRole() == "auditor"
+	return slices.Contains(tokenRoles, t.GetRole()) || isAuditor || isUserToken(t, level) || isPodToken(t, level)
+}
 
 // tokenTable has the tokens by ID and by hash.
 func tokenTable() *memdb.TableSchema {
@@ -234,7 +239,7 @@ func checkTokenAt(t *fsmpb.Token, level uint32) *Refusal {
 		return refuseTokenHashInvalid(sha256.Size, len(t.GetSha256()))
 	case t.GetName() == "" || len(t.GetName()) > maxTokenName:
 		return refuseTokenNameInvalid(maxTokenName)
-	case !slices.Contains(tokenRoles, t.GetRole()) && !isUserToken(t, level) && !isPodToken(t, level):
+	case !hasValidRole(t, level):
 		return refuseTokenRoleInvalid(truncate(t.GetRole()), strings.Join(tokenRoles, ", "))
 	case t.GetExpiresWallMs() < 0:
 		return refuseTokenExpiryInvalid()

@@ -125,6 +125,16 @@ func TestExtendingNeedsTheSafeguardLevel(t *testing.T) {
 	require.NoError(t, newReplicaAt(t, SafeguardLevel).View().Accepts(extend))
 }
 
+func TestAuditorTokenNeedsItsLevel(t *testing.T) {
+	t.Parallel()
+	create := &fsmpb.CreateToken{Token: testToken(1)}
+	create.Token.Role = "auditor"
+	r := newReplicaAt(t, SplitLevel)
+	r.refused(Invalid, create)
+	r.ok(&fsmpb.RaiseFeatureLevel{Level: NetworkChangeLevel})
+	r.ok(create)
+}
+
 func TestTokensThatAreRefused(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)

@@ -11228,8 +11228,8 @@ type Token struct {
 	// The first 8 bytes of the hash, in hex.
 	Id   string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// The role is admin, operator or viewer. ExportLevel adds the role user, and PoolLevel adds the
-	// role pod.
+	// The role is admin, operator or viewer. ExportLevel adds the role user, PoolLevel the role pod,
+	// and NetworkChangeLevel the role auditor.
 	Role string `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`
 	// The namespaces and projects to which the token is limited. If both lists are empty, they do not
 	// limit it.
