@@ -75,10 +75,12 @@ func (s *Sealer) changeKeyringOnce(
 		return fmt.Errorf("%w: %w", node.ErrSealed, err)
 	}
 	defer r.zero()
+	before := keyringRecord{Wraps: maps.Clone(r.rec.Wraps)}
 	key, err := edit(view, r)
 	if err != nil {
 		return err
 	}
+	r.rec.Added = r.rec.datesAfterChange(before, Added(view))
 	record, err := r.encode()
 	if err != nil {
 		return err

@@ -50,6 +50,7 @@ func NewKeyring(ctx context.Context, clusterID string, keks ...KEK) ([]byte, err
 	if len(r.rec.Wraps) == 0 {
 		return nil, fmt.Errorf("new keyring: %w", joinOnOneLine(failures))
 	}
+	r.rec.Added = r.rec.datesAfterChange(keyringRecord{}, nil)
 	return r.encode()
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 )
 
 // keyringRecord is the keyring as it is stored in the state.
@@ -19,6 +20,10 @@ type keyringRecord struct {
 	// Removed lists the IDs of removed key-encryption keys, newest last, so that a leaked key is
 	// not added again by mistake.
 	Removed []string `json:"removed,omitempty"`
+	// Added says when each key of Wraps was added; see [Added]. It decides nothing, and is not
+	// authenticated, because versions up to 0.10.0 must be able to open the keyring. They drop it
+	// when they change the keyring.
+	Added map[string]time.Time `json:"added,omitempty"`
 }
 
 const maxRemoved = 64
