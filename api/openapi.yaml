@@ -27,7 +27,8 @@ info:
 
     Callers authenticate with a bearer token, a client certificate, or a pod's projected
     service-account token. If both a token and a certificate are sent, the token counts.
-    Roles are admin, operator, viewer, pod and user. A user can get the kubeconfigs of one
+    Roles are admin, operator, auditor, viewer, pod and user. Below feature level 13 the role
+    auditor is answered 409 `feature-level`. A user can get the kubeconfigs of one
     user of one logical cloud, and the list of members. A caller that is limited to namespaces has no
     access to other namespaces or to the whole cluster. Lists show it only the keys that
     pods of its namespaces hold, request, or held before their quarantine, and retired keys.
@@ -118,7 +119,7 @@ paths:
       operationId: listAllocations
       tags: [allocations]
       summary: List allocations by namespace and pod
-      description: "Contains no secrets. Roles: admin, operator, viewer."
+      description: "Contains no secrets. Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
         - &pool {name: pool, in: query, schema: {type: string}, description: "Only those of this pool."}
@@ -142,7 +143,7 @@ paths:
       operationId: getAllocation
       tags: [allocations]
       summary: Get a pod's allocation and pending request
-      description: "Contains no secrets. Roles: admin, operator, viewer, pod."
+      description: "Contains no secrets. Roles: admin, operator, auditor, viewer, pod."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -294,7 +295,7 @@ paths:
       operationId: assignmentsCSV
       tags: [allocations]
       summary: List keys and their pods as CSV
-      description: "Stale. Roles: admin, operator, viewer."
+      description: "Stale. Roles: admin, operator, auditor, viewer."
       parameters: [*pageQ, *pageNs, *pool, *pageState]
       responses:
         "200":
@@ -309,7 +310,7 @@ paths:
       operationId: listKeys
       tags: [keys]
       summary: List keys by public key
-      description: "A cursor is the public key after which the page begins; it need not exist. Roles: admin, operator, viewer."
+      description: "A cursor is the public key after which the page begins; it need not exist. Roles: admin, operator, auditor, viewer."
       parameters:
         - name: state
           in: query
@@ -338,7 +339,7 @@ paths:
       operationId: getKey
       tags: [keys]
       summary: Get a key
-      description: "Roles: admin, operator, viewer, pod."
+      description: "Roles: admin, operator, auditor, viewer, pod."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -571,7 +572,7 @@ paths:
       tags: [keys]
       summary: List the pauses of the remote signer
       description: |
-        Limited callers get those that can stop their keys. Roles: admin, operator, viewer.
+        Limited callers get those that can stop their keys. Roles: admin, operator, auditor, viewer.
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -829,7 +830,7 @@ paths:
       operationId: listPools
       tags: [pools]
       summary: List pools by name
-      description: "The pool `default` comes first; its settings are the servers' flags. Roles: admin, operator, viewer."
+      description: "The pool `default` comes first; its settings are the servers' flags. Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -849,7 +850,7 @@ paths:
       operationId: getPool
       tags: [pools]
       summary: Show a pool
-      description: "Roles: admin, operator, viewer."
+      description: "Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -949,7 +950,7 @@ paths:
       operationId: listDeposits
       tags: [deposits]
       summary: List deposits by public key
-      description: "Roles: admin, operator, viewer."
+      description: "Roles: admin, operator, auditor, viewer."
       parameters:
         - name: state
           in: query
@@ -973,7 +974,7 @@ paths:
       operationId: listStakeChanges
       tags: [deposits]
       summary: List top-ups, withdrawals and consolidations by ID
-      description: "Roles: admin, operator, viewer."
+      description: "Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Cursor"}
         - {$ref: "#/components/parameters/Limit"}
@@ -998,7 +999,7 @@ paths:
       operationId: getStakeChange
       tags: [deposits]
       summary: Show a top-up, withdrawal or consolidation
-      description: "Roles: admin, operator, viewer."
+      description: "Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -1092,7 +1093,7 @@ paths:
       operationId: getDeposit
       tags: [deposits]
       summary: Get the deposit of a key
-      description: "Roles: admin, operator, viewer."
+      description: "Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -1112,8 +1113,7 @@ paths:
       summary: List what needs a person
       description: |
         Every node answers, also without a leader. Limited callers get the items of their
-        namespaces and projects, and those that stop the whole cluster. Roles: admin,
-        operator, viewer.
+        namespaces and projects, and those that stop the whole cluster. Roles: admin, operator, auditor, viewer.
       responses:
         "200":
           description: The list; empty if the cluster is healthy.
@@ -1131,7 +1131,7 @@ paths:
       summary: Get the attention list and the cluster's main figures
       description: |
         Every node answers, also without a leader. Limited callers get the figures of their
-        namespaces and projects. Roles: admin, operator, viewer.
+        namespaces and projects. Roles: admin, operator, auditor, viewer.
       responses:
         "200":
           description: The overview.
@@ -1149,7 +1149,7 @@ paths:
       summary: Get the health of pools, pods or a key
       description: |
         Without a filter, it lists all pools and pods that the caller can see. Every node answers,
-        also without a leader. Roles: admin, operator, viewer.
+        also without a leader. Roles: admin, operator, auditor, viewer.
       parameters:
         - {name: pool, in: query, schema: {type: string}, description: "Only this pool and its pods."}
         - {name: namespace, in: query, schema: {type: string}, description: "Only the pods of this namespace."}
@@ -1173,7 +1173,7 @@ paths:
       description: |
         A row is a shared pool, a pod with keys of its own, or the key of the filter. A pod of a
         shared pool gets its pool's row. Every node answers from its own memory, also without a
-        leader. Roles: admin, operator, viewer.
+        leader. Roles: admin, operator, auditor, viewer.
       parameters:
         - {name: pool, in: query, schema: {type: string}, description: "Only this pool and its pods."}
         - {name: namespace, in: query, schema: {type: string}, description: "Only the pods of this namespace."}
@@ -1197,7 +1197,7 @@ paths:
       summary: List the newest events
       description: |
         It lists the events that `GET /v1/events` sends to the caller. Every node answers, also
-        without a leader. Roles: admin, operator, viewer.
+        without a leader. Roles: admin, operator, auditor, viewer.
       parameters:
         - {name: namespace, in: query, schema: {type: string}, description: "Only the events of pods in this namespace."}
         - {name: pod, in: query, schema: {type: string}, description: "Only the events of this pod. It needs `namespace`."}
@@ -1229,10 +1229,9 @@ paths:
         | `reset` | `{}` | the events after the given ID are not kept, or a backup was restored: read the state again |
         | `end` | Problem | the credential was revoked or has expired; the stream ends |
 
-        Only admins see events about tokens, key-encryption keys and the seed. Limited callers
+        Only admins and auditors see events about tokens, key-encryption keys and the seed. Limited callers
         see those of their namespaces and projects, and changes of leader. A node serves 2,000
-        streams (503 `overloaded`), and closes one that is not read for 10 seconds. Roles:
-        admin, operator, viewer.
+        streams (503 `overloaded`), and closes one that is not read for 10 seconds. Roles: admin, operator, auditor, viewer.
       parameters:
         - name: Last-Event-ID
           in: header
@@ -1280,7 +1279,7 @@ paths:
         session cannot create sessions, or do what redirects money or gives lasting access, such as
         changing pools, stakes or members, creating tokens, or getting keys. docs/operate/access.md
         has the list. Requests without a bearer token that change something are rejected
-        (403) if `Sec-Fetch-Site` or `Origin` shows another origin. Roles: admin, operator, viewer.
+        (403) if `Sec-Fetch-Site` or `Origin` shows another origin. Roles: admin, operator, auditor, viewer.
       responses:
         "204":
           description: The cookie is in `Set-Cookie`.
@@ -1404,7 +1403,7 @@ paths:
       operationId: listSuspensions
       tags: [cluster]
       summary: List the suspended people
-      description: "At most 10,000. Roles: admin, operator, viewer, without limits."
+      description: "At most 10,000. Roles: admin, operator, auditor, viewer, without limits."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -1475,9 +1474,9 @@ paths:
         There is a record of every change and of every disclosure of a secret. Each record
         contains the hash of the one before. To verify the chain, a reader needs `anchor`,
         the record before the oldest one that is kept, and `head`, the newest; package
-        fsm/audit defines the hash. Filters are combined with AND. Only admins can read
+        fsm/audit defines the hash. Filters are combined with AND. Only admins and auditors can read
         audit records, because they cover all namespaces and contain the addresses of
-        callers. Roles: admin.
+        callers. Roles: admin, auditor.
       parameters:
         - name: from
           in: query
@@ -1518,7 +1517,7 @@ paths:
       operationId: listTokens
       tags: [cluster]
       summary: List access tokens
-      description: "Includes expired tokens, but not those of `--token-hashes`. Roles: admin."
+      description: "Includes expired tokens, but not those of `--token-hashes`. Roles: admin, auditor."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -1629,7 +1628,7 @@ paths:
       operationId: getRestore
       tags: [cluster]
       summary: Get the last restore and what its confirmation waits for
-      description: "Roles: admin, operator, viewer."
+      description: "Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -1712,7 +1711,7 @@ paths:
       summary: Get key-encryption keys and data key versions
       description: |
         Any node answers from its own state. `sealed` and `reason` are about the node that
-        answers. Roles: admin, operator, viewer.
+        answers. Roles: admin, operator, auditor, viewer.
       responses:
         "200":
           description: The keyring, as this node sees it.
@@ -1816,8 +1815,7 @@ paths:
       summary: Get members, leader and fault tolerance
       description: |
         Any node answers with what it knows. Only the leader knows the lag and which voters
-        are unreachable, and only the node itself the progress of its deposit index. Roles:
-        admin, operator, viewer, pod.
+        are unreachable, and only the node itself the progress of its deposit index. Roles: admin, operator, auditor, viewer, pod.
       responses:
         "200":
           description: The cluster.
@@ -1838,7 +1836,8 @@ paths:
         with a key of this cluster's keyring. Secrets in it are encrypted; names, counts and
         public keys are not. Check with `keysteward backup verify` that the file is
         complete. A sealed node cannot create backups. The leader writes an audit record
-        (`backup.make`); with `consistency=stale` another node only logs it. Roles: admin.
+        (`backup.make`); with `consistency=stale` another node has the leader write it, and does
+        not wait for that. Roles: admin.
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -1907,7 +1906,7 @@ paths:
       operationId: getBackups
       tags: [backups]
       summary: Get the status of scheduled backups
-      description: "The leader makes the backups. Roles: admin, operator, viewer."
+      description: "The leader makes the backups. Roles: admin, operator, auditor, viewer."
       parameters:
         - name: files
           in: query
@@ -2118,7 +2117,7 @@ paths:
       operationId: listProjects
       tags: [clouds]
       summary: List projects
-      description: "Callers limited to projects see only these. Roles: admin, operator, viewer."
+      description: "Callers limited to projects see only these. Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -2139,7 +2138,7 @@ paths:
       operationId: getProject
       tags: [clouds]
       summary: Get a project
-      description: "Roles: admin, operator, viewer."
+      description: "Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -2208,7 +2207,7 @@ paths:
       operationId: listClusterProviders
       tags: [clouds]
       summary: List cluster providers
-      description: "Roles: admin, operator, viewer."
+      description: "Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -2229,7 +2228,7 @@ paths:
       operationId: getClusterProvider
       tags: [clouds]
       summary: Get a cluster provider
-      description: "Roles: admin, operator, viewer."
+      description: "Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -2305,7 +2304,7 @@ paths:
       operationId: listKubernetesClusters
       tags: [clouds]
       summary: List a provider's Kubernetes clusters
-      description: "Limited callers see no `status`. Roles: admin, operator, viewer."
+      description: "Limited callers see no `status`. Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
         - {name: label, in: query, schema: {type: string}, description: "Changes the answer to an array of strings: the names of the clusters with this label."}
@@ -2329,7 +2328,7 @@ paths:
       operationId: getKubernetesCluster
       tags: [clouds]
       summary: Get a Kubernetes cluster
-      description: "Without its kubeconfig. Limited callers see no `status`. Roles: admin, operator, viewer."
+      description: "Without its kubeconfig. Limited callers see no `status`. Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -2455,7 +2454,7 @@ paths:
       operationId: listClusterLabels
       tags: [clouds]
       summary: List a cluster's labels
-      description: "Roles: admin, operator, viewer."
+      description: "Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -2478,7 +2477,7 @@ paths:
       operationId: getClusterLabel
       tags: [clouds]
       summary: Get a cluster's label
-      description: "Roles: admin, operator, viewer."
+      description: "Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -2549,7 +2548,7 @@ paths:
       operationId: listClusterKeyValues
       tags: [clouds]
       summary: List a cluster's key-values
-      description: "Not for limited callers. Roles: admin, operator, viewer."
+      description: "Not for limited callers. Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -2572,7 +2571,7 @@ paths:
       operationId: getClusterKeyValues
       tags: [clouds]
       summary: Get a cluster's key-values
-      description: "Not for limited callers. Roles: admin, operator, viewer."
+      description: "Not for limited callers. Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
         - {name: key, in: query, schema: {type: string}, description: "Return only the first value of this key; 404 without one."}
@@ -2642,7 +2641,7 @@ paths:
       operationId: listControllers
       tags: [clouds]
       summary: List controllers of EMCO
-      description: "Not for limited callers. Roles: admin, operator, viewer."
+      description: "Not for limited callers. Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -2663,7 +2662,7 @@ paths:
       operationId: getController
       tags: [clouds]
       summary: Get a controller of EMCO
-      description: "Not for limited callers. Roles: admin, operator, viewer."
+      description: "Not for limited callers. Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -2732,7 +2731,7 @@ paths:
       operationId: listTrafficControllers
       tags: [clouds]
       summary: List traffic controllers of EMCO
-      description: "Not for limited callers. Roles: admin, operator, viewer."
+      description: "Not for limited callers. Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -2753,7 +2752,7 @@ paths:
       operationId: getTrafficController
       tags: [clouds]
       summary: Get a traffic controller of EMCO
-      description: "Not for limited callers. Roles: admin, operator, viewer."
+      description: "Not for limited callers. Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -2822,7 +2821,7 @@ paths:
       operationId: listClusterControllers
       tags: [clouds]
       summary: List cluster controllers of EMCO
-      description: "Not for limited callers. Roles: admin, operator, viewer."
+      description: "Not for limited callers. Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -2843,7 +2842,7 @@ paths:
       operationId: getClusterController
       tags: [clouds]
       summary: Get a cluster controller of EMCO
-      description: "Not for limited callers. Roles: admin, operator, viewer."
+      description: "Not for limited callers. Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -2916,7 +2915,7 @@ paths:
       operationId: listLogicalClouds
       tags: [clouds]
       summary: List a project's logical clouds
-      description: "Roles: admin, operator, viewer."
+      description: "Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -2938,7 +2937,7 @@ paths:
       operationId: getLogicalCloud
       tags: [clouds]
       summary: Get a logical cloud
-      description: "Roles: admin, operator, viewer."
+      description: "Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -2992,7 +2991,7 @@ paths:
       operationId: getLogicalCloudStatus
       tags: [clouds]
       summary: Get the progress of a logical cloud in each of its clusters
-      description: "Roles: admin, operator, viewer."
+      description: "Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
         - {name: status, in: query, schema: {type: string, enum: [ready, deployed], x-go-type: string}, description: "Which status the resources and counts have; `ready` by default."}
@@ -3110,7 +3109,7 @@ paths:
       description: |
         The leader runs the changes in order on a copy of its state, with the checks of the real
         requests. It assumes that missing projects are created, and that a running termination
-        succeeds. Roles: admin, operator, viewer. A viewer's changes in its projects are evaluated
+        succeeds. Roles: admin, operator, auditor, viewer. A viewer's changes in its projects are evaluated
         like those of an operator without limits.
       requestBody:
         required: true
@@ -3272,7 +3271,7 @@ paths:
       operationId: listClusterReferences
       tags: [clouds]
       summary: List a logical cloud's cluster references
-      description: "Roles: admin, operator, viewer."
+      description: "Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -3295,7 +3294,7 @@ paths:
       operationId: getClusterReference
       tags: [clouds]
       summary: Get a cluster reference
-      description: "Roles: admin, operator, viewer."
+      description: "Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -3417,7 +3416,7 @@ paths:
       operationId: listUserPermissions
       tags: [clouds]
       summary: List user permissions
-      description: "Roles: admin, operator, viewer."
+      description: "Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -3440,7 +3439,7 @@ paths:
       operationId: getUserPermission
       tags: [clouds]
       summary: Get a user permission
-      description: "Roles: admin, operator, viewer."
+      description: "Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -3513,7 +3512,7 @@ paths:
       operationId: listClusterQuotas
       tags: [clouds]
       summary: List quotas
-      description: "Roles: admin, operator, viewer."
+      description: "Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -3536,7 +3535,7 @@ paths:
       operationId: getClusterQuota
       tags: [clouds]
       summary: Get a quota
-      description: "Roles: admin, operator, viewer."
+      description: "Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -3586,7 +3585,7 @@ paths:
       operationId: listCloudTokens
       tags: [clouds]
       summary: List the access tokens of a cloud's users
-      description: "Roles: admin, operator."
+      description: "Roles: admin, operator, auditor."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -3665,7 +3664,7 @@ paths:
       operationId: listKeyValues
       tags: [clouds]
       summary: List key-values
-      description: "Roles: admin, operator, viewer."
+      description: "Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -3688,7 +3687,7 @@ paths:
       operationId: getKeyValues
       tags: [clouds]
       summary: Get key-values
-      description: "Roles: admin, operator, viewer."
+      description: "Roles: admin, operator, auditor, viewer."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -3828,7 +3827,7 @@ paths:
       operationId: pageView
       tags: [page]
       summary: Show a view of the web page
-      description: "Roles: admin, operator, viewer."
+      description: "Roles: admin, operator, auditor, viewer."
       parameters: [{name: view, in: path, required: true, schema: {type: string}}, *pageQ, *pageNs, *pool, *pageState, *pageHealth, *pageBy, *pageArea, *pageOpen, *pageAfter, *pageDone]
       responses: &pageResponses
         "200":
@@ -4713,7 +4712,7 @@ components:
         amountGwei: {type: integer, format: int64}
     TokenRole:
       type: string
-      enum: [admin, operator, viewer, user, pod]
+      enum: [admin, operator, auditor, viewer, user, pod]
     NewToken:
       type: object
       additionalProperties: false
@@ -4756,6 +4755,7 @@ components:
         createdBy: {type: string}
         expires: {type: string, format: date-time}
         extended: {type: string, format: date-time, description: When the token was last extended.}
+        lastUsed: {type: string, format: date-time, description: "Only in lists: when a member last received the token, even if it had expired. Absent if the members know of no use. They keep this in memory, and requests for signatures may not count."}
         cloud: {type: string, description: Of the role user.}
         user: {type: string, description: Of the role user.}
         pod: {type: string, description: Of the role pod.}
@@ -5584,6 +5584,7 @@ components:
         removed: {type: boolean, description: The key was removed. Remove it from the flags of the listed nodes.}
         nodes: {type: array, items: {type: string}, description: Members configured with the key.}
         version: {type: string, description: Key version reported by a key management service.}
+        added: {type: string, format: date-time, description: "When the key began to wrap the root key. It can be absent if version 0.10.0 or older added the key."}
     SealTerm:
       type: object
       additionalProperties: false
@@ -6931,7 +6932,7 @@ components:
       properties:
         email: {type: string, description: "Letter case is ignored. It also matches an address that the provider has not verified."}
         subject: {type: string, description: "The claim `sub`."}
-        reason: {type: string, description: "Why the person is suspended; at most 200 bytes. Only admins, operators and viewers see it."}
+        reason: {type: string, description: "Why the person is suspended; at most 200 bytes. Only admins, operators, auditors and viewers see it."}
 
     Suspension:
       type: object

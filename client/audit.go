@@ -54,8 +54,8 @@ func (c *Client) AuditPage(ctx context.Context, f AuditFilter, from int64) (wire
 	return page, nil
 }
 
-// KeyEvents returns what happened to a key, including the pods that had it. Only admins whose
-// access is not limited may call it.
+// KeyEvents returns what happened to a key, including the pods that had it. Only admins and
+// auditors whose access is not limited may call it.
 func (c *Client) KeyEvents(ctx context.Context, pubkey validator.PublicKey) (wire.KeyEvents, error) {
 	list, err := doAs[wire.KeyEvents](ctx, c, call{
 		method: http.MethodGet,

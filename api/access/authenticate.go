@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -45,7 +46,8 @@ func (g *Gate) noCredentials(remote string) error {
 func (g *Gate) callerOfCertificate(certificate *x509.Certificate, remote string, rule Rule) (Caller, error) {
 	caller, err := g.cfg.Certificates.Lookup(certificate, failpoint.Now())
 	if err != nil {
-		return Caller{}, g.Deny(remote, "certificate", problem.New(problem.Forbidden, "%v", err))
+		refused := Caller{Method: byCertificate, Credential: certificate.SerialNumber.Text(16)}
+		return Caller{}, g.denyCaller(refused, remote, "certificate", problem.New(problem.Forbidden, "%v", err))
 	}
 	g.uses.recordCertificate(certificate, caller, rule, failpoint.Now())
 	return caller, nil
@@ -66,7 +68,7 @@ func (g *Gate) authenticateToken(ctx context.Context, token, remote string, rule
 		case err != nil:
 			return Caller{}, err
 		case !known:
-			return Caller{}, g.rejectInvalidToken(remote, unknownToken, "unknown token")
+			return Caller{}, g.rejectUnknownToken(hash, remote, "unknown token")
 		}
 		return t.caller, g.checkToken(t, remote, rule)
 	}
@@ -83,7 +85,7 @@ func (g *Gate) checkToken(t accessToken, remote string, rule Rule) error {
 	g.uses.recordToken(t, rule, now)
 	switch {
 	case t.suspended:
-		return g.Deny(remote, suspendedToken, challengeProblem(`, error="invalid_token"`, fmt.Sprintf(
+		return g.denyCaller(t.caller, remote, suspendedToken, challengeProblem(`, error="invalid_token"`, fmt.Sprintf(
 			"%s is suspended after a restore: "+
 				"an admin can reactivate it with keysteward tokens confirm %s, or create another",
 			t, t.caller.Credential)))
@@ -92,7 +94,7 @@ func (g *Gate) checkToken(t accessToken, remote string, rule Rule) error {
 		if t.caller.Method == byTokenFile {
 			advice = "change its expiry in the servers' --token-hashes"
 		}
-		return g.Deny(remote, expiredToken, challengeProblem(`, error="invalid_token"`,
+		return g.denyCaller(t.caller, remote, expiredToken, challengeProblem(`, error="invalid_token"`,
 			fmt.Sprintf("%s expired at %s: %s", t, t.expires.UTC().Format(time.RFC3339), advice)))
 	}
 	return nil
@@ -105,6 +107,14 @@ func (g *Gate) rejectInvalidToken(remote, reason, detail string) error {
 		return g.tooManyLogins(remote, wait)
 	}
 	return g.Deny(remote, reason, challengeProblem(`, error="invalid_token"`, detail))
+}
+
+func (g *Gate) rejectUnknownToken(hash tokenHash, remote, detail string) error {
+	err := g.rejectInvalidToken(remote, unknownToken, detail)
+	if denied, isDenied := errors.AsType[*deniedRequest](err); isDenied {
+		denied.unknownID = tokenIDOf(hash)
+	}
+	return err
 }
 
 func (g *Gate) tooManyLogins(remote string, wait time.Duration) error {

@@ -18,18 +18,22 @@ import (
 type Role string
 
 // These are the roles. An admin can do everything, an operator manages allocations, and a viewer
-// reads what is not secret. A pod manages its own allocation. A user gets only its own credentials
-// for logical clouds.
+// reads what is not secret. An auditor is a viewer who also reads audit records and lists tokens. A
+// pod manages its own allocation. A user gets only its own credentials for logical clouds.
 const (
 	RoleAdmin    Role = "admin"
 	RoleOperator Role = "operator"
+	RoleAuditor  Role = "auditor"
 	RoleViewer   Role = "viewer"
 	RolePod      Role = "pod"
 	RoleUser     Role = "user"
 )
 
 // assignableRoles are the roles that a client certificate or an entry of the token file can have.
-var assignableRoles = []Role{RoleAdmin, RoleOperator, RoleViewer}
+var assignableRoles = []Role{RoleAdmin, RoleOperator, RoleAuditor, RoleViewer}
+
+// assignableRolesText names the assignableRoles in errors.
+const assignableRolesText = "admin, operator, auditor or viewer"
 
 // These are the authentication methods. The values appear in audit records.
 const (
@@ -47,8 +51,8 @@ type Caller struct {
 	Role Role
 	// Remote is the host that the request came from.
 	Remote string
-	// Namespaces, Projects and Pools limit the caller. If all three are empty, an admin, operator
-	// or viewer has access to the whole cluster. If both Namespaces and Pools are set, a pod must
+	// Namespaces, Projects and Pools limit the caller. If all three are empty, every role but pod
+	// and user has access to the whole cluster. If both Namespaces and Pools are set, a pod must
 	// match both.
 	Namespaces, Projects, Pools []string
 	// Method is how the caller authenticated. Credential is the ID of its token, the serial number
@@ -249,5 +253,6 @@ func CheckLimits(namespaces, projects, pools []string) error {
 	return nil
 }
 
-// ReadsAudit reports whether the caller may read audit records.
-func (c Caller) ReadsAudit() bool { return c.Role == RoleAdmin && !c.Limited() }
+// ReadsAudit reports whether the caller may read audit records. A caller with limits never may,
+// because the records concern all owners, and a part of them cannot be verified.
+func (c Caller) ReadsAudit() bool { return slices.Contains(Auditors.Roles, c.Role) && !c.Limited() }

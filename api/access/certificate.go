@@ -34,7 +34,7 @@ const certificateRolePrefix = "keysteward:"
 // [Tokens]. If it is removed, all certificates are rejected.
 //
 // A nil CertificateRoles takes the role from the certificate's organization: keysteward:admin,
-// keysteward:operator or keysteward:viewer.
+// keysteward:operator, keysteward:auditor or keysteward:viewer.
 type CertificateRoles struct {
 	file *watchedFile[[]certificateEntry]
 }
@@ -82,8 +82,8 @@ func parseCertificateRoles(data []byte) (none parsedFile[[]certificateEntry], _ 
 		case e.Name != "" && !TokenName.MatchString(e.Name):
 			return none, fmt.Errorf("%s: invalid name %s", entry(), textfile.Quote(e.Name))
 		case !slices.Contains(assignableRoles, e.Role):
-			return none, fmt.Errorf("%s: role %s must be admin, operator or viewer",
-				entry(), textfile.Quote(string(e.Role)))
+			return none, fmt.Errorf("%s: role %s must be %s",
+				entry(), textfile.Quote(string(e.Role)), assignableRolesText)
 		case limitsErr != nil:
 			return none, fmt.Errorf("%s: %w", entry(), limitsErr)
 		}
@@ -146,15 +146,16 @@ func callerByOrganization(c *x509.Certificate, caller Caller) (Caller, error) {
 			return Caller{}, fmt.Errorf("the client certificate of %s has several roles", quotedSubject(c))
 		case !slices.Contains(assignableRoles, Role(role)):
 			return Caller{}, fmt.Errorf(
-				"the client certificate of %s has the role %q, which must be admin, operator or viewer",
-				quotedSubject(c), problem.Shorten(role))
+				"the client certificate of %s has the role %q, which must be %s",
+				quotedSubject(c), problem.Shorten(role), assignableRolesText)
 		default:
 			caller.Role = Role(role)
 		}
 	}
 	if caller.Role == "" {
 		return Caller{}, fmt.Errorf("the client certificate of %s has no role: its organization "+
-			"must be keysteward:admin, keysteward:operator or keysteward:viewer", quotedSubject(c))
+			"must be keysteward:admin, keysteward:operator, keysteward:auditor or keysteward:viewer",
+			quotedSubject(c))
 	}
 	return checkCallerName(c, caller)
 }

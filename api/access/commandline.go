@@ -101,7 +101,7 @@ func (g *Gate) authenticateCommandLine(ctx context.Context, token, remote string
 // whoever reads that file must not gain an admin's rights.
 func (g *Gate) callerOfCommandLine(ctx context.Context, s session, remote string) (Caller, error) {
 	if !failpoint.Now().Before(s.Expires) {
-		return Caller{}, g.Deny(remote, "ended-session",
+		return Caller{}, g.denyCaller(s.User.withoutRole(), remote, "ended-session",
 			challengeProblem(`, error="invalid_token"`,
 				"the session of "+s.User.name()+" ended at "+s.Expires.UTC().Format(time.RFC3339)))
 	}

@@ -1,22 +1,19 @@
 // Package access authenticates and authorizes callers: access tokens (tokenfile.go), client
 // certificates (certificate.go), pod tokens (podtoken.go, podrules.go), roles and limits
 // (permit.go, caller.go), sessions (session.go, commandline.go), limits on wrong tokens
-// (logins.go), and limits on what one credential may use (limits.go). Every request passes the
-// [Gate].
+// (logins.go), limits on what one credential may use (limits.go), and the log of denied requests
+// (attempts.go). Every request passes the [Gate].
 package access
 
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/http"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/time/rate"
 
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/fsm"
@@ -95,16 +92,13 @@ type Gate struct {
 	logins       *loginLimiter
 	limits       credentialLimits
 
-	denied *prometheus.CounterVec // denied counts denied requests by reason.
-	// logLimit limits the log messages about denied requests. unlogged counts the messages that
-	// were omitted since the last one.
-	logLimit *rate.Limiter
-	unlogged atomic.Int64
+	denied   *prometheus.CounterVec // denied counts denied requests by reason.
+	attempts *attemptLog
 
 	cookies *Cookies
 	origins http.CrossOriginProtection
 
-	// uses records when credentials were used, so that only those in use get expiry warnings.
+	// uses records when credentials were used, for the list of tokens and for expiry warnings.
 	uses *useTable
 
 	addresses addressTable
@@ -118,7 +112,7 @@ func NewGate(cfg Config, state func() *fsm.View, registry prometheus.Registerer)
 	}
 	g := &Gate{
 		cfg: cfg, state: state, cookies: newCookies(cfg.SessionKey), logins: newLoginLimiter(), uses: newUseTable(),
-		logLimit: rate.NewLimiter(rate.Every(time.Second), 10),
+		attempts: newAttemptLog(),
 		denied: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "keysteward_refused_callers_total",
 			Help: "Requests denied because of their caller or rate, by reason.",
@@ -182,12 +176,30 @@ func (g *Gate) AdmitAgain(r *http.Request, rule Rule, before Caller) (Caller, er
 }
 
 func (g *Gate) checkRole(caller Caller, rule Rule) error {
+	// A stored token needs no check of the level, because the state machine has accepted its role.
+	if caller.Role == RoleAuditor && caller.Method != byToken {
+		if p := CheckAuditorLevel(g.state()); p != nil {
+			return g.denyCaller(caller, caller.Remote, "role", p)
+		}
+	}
 	asPerson := rule.People && caller.Person != nil
 	if asPerson || slices.Contains(rule.Roles, caller.Role) {
 		return nil
 	}
-	return g.Deny(caller.Remote, "role",
+	return g.denyCaller(caller, caller.Remote, "role",
 		problem.New(problem.Forbidden, "%s has the role %s, which does not permit this", caller.Name, caller.Role))
+}
+
+// CheckAuditorLevel returns a problem if the cluster may have members that do not know the role
+// auditor. With such members, an auditor's access would depend on which of them answers.
+func CheckAuditorLevel(view *fsm.View) *problem.Problem {
+	level := view.Meta().GetFeatureLevel()
+	if level >= fsm.NetworkChangeLevel {
+		return nil
+	}
+	return problem.New(problem.FeatureLevel,
+		"the role auditor needs feature level %d, the cluster has %d: upgrade all members to 0.11.0 or later",
+		fsm.NetworkChangeLevel, level)
 }
 
 func (g *Gate) checkRateLimit(c Caller) error {
@@ -198,15 +210,20 @@ func (g *Gate) checkRateLimit(c Caller) error {
 	if wait == 0 {
 		return nil
 	}
-	return g.denyTemporarily(c.Remote, tooManyRequests, wait,
-		"%s sends more than %d requests per second", c.Name, g.cfg.RateLimit)
+	p := problem.New(problem.TooManyRequests, "%s sends more than %d requests per second", c.Name, g.cfg.RateLimit)
+	p.Retry = wait
+	return g.denyCaller(c, c.Remote, tooManyRequests, p)
 }
 
 // deniedRequest is the error for a denied request. It wraps the problem that is sent to the caller,
-// and adds the address and the reason that [Gate.LogDenied] logs.
+// and adds what [Gate.LogAttempt] logs.
 type deniedRequest struct {
 	*problem.Problem
 	remote, reason string
+	// caller is set if the request was denied before its handler knew the caller.
+	caller Caller
+	// unknownID is the ID that an unknown token would have.
+	unknownID string
 }
 
 // Unwrap returns the problem.
@@ -246,11 +263,16 @@ func (r *deniedRequest) Is(target error) bool {
 	return unknown || expired || suspended
 }
 
-// Deny counts a denied request and returns its error. [Gate.LogDenied] logs that error when the
+// Deny counts a denied request and returns its error. [Gate.LogAttempt] logs that error when the
 // request is answered.
 func (g *Gate) Deny(remote, reason string, p *problem.Problem) error {
+	return g.denyCaller(Caller{}, remote, reason, p)
+}
+
+// denyCaller is [Gate.Deny] for a request whose credential is authentic, even if it is not valid.
+func (g *Gate) denyCaller(c Caller, remote, reason string, p *problem.Problem) error {
 	g.denied.WithLabelValues(reason).Inc()
-	return &deniedRequest{p, remote, reason}
+	return &deniedRequest{Problem: p, remote: remote, reason: reason, caller: c}
 }
 
 // denyTemporarily denies a request that can be repeated later.
@@ -258,19 +280,4 @@ func (g *Gate) denyTemporarily(remote, reason string, wait time.Duration, format
 	p := problem.New(problem.TooManyRequests, format, args...)
 	p.Retry = wait
 	return g.Deny(remote, reason, p)
-}
-
-// LogDenied logs err if it comes from a denied request, and ignores other errors. The log messages
-// are rate-limited.
-func (g *Gate) LogDenied(err error, requestID string, log *slog.Logger) {
-	var r *deniedRequest
-	if !errors.As(err, &r) {
-		return
-	}
-	if !g.logLimit.Allow() {
-		g.unlogged.Add(1)
-		return
-	}
-	log.Warn("request denied", "request_id", requestID, "remote", r.remote, "why", r.reason,
-		"reason", r.Detail, "notLogged", g.unlogged.Swap(0))
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/failpoint"
 )
 
 // These are the errors of [Holder.PodFor].
@@ -75,7 +76,7 @@ func (h *Holders) Authenticate(r *http.Request) (Holder, error) {
 	}
 	caller.Remote = remote
 	caller.state = h.state
-	if !basic && caller.Method == byCertificate && caller.Role != RoleViewer {
+	if !basic && caller.Method == byCertificate && slices.Contains(holderRule.Roles, caller.Role) {
 		user = caller.Name
 	}
 	if user == "" && caller.Pod == nil {
@@ -89,7 +90,7 @@ func (h *Holders) Authenticate(r *http.Request) (Holder, error) {
 	case own != nil && (own.UID != "" || user == ""):
 		named = &fsmpb.Pod{Namespace: own.Namespace, Name: own.Name, Uid: own.UID}
 	case !valid:
-		return Holder{}, h.gate.Deny(remote, "no-holder", challengeProblem("", noPodText))
+		return Holder{}, h.gate.denyCaller(caller, remote, "no-holder", challengeProblem("", noPodText))
 	}
 	return Holder{caller: caller, namedPod: named, gate: h.gate, state: h.state}, nil
 }
@@ -191,9 +192,22 @@ func podOfUser(user string) (p *fsmpb.Pod, valid bool) {
 	return nil, false
 }
 
-// LogDenied logs err if it comes from a denied request. See [Gate.LogDenied].
+// LogAttempt is [Gate.LogAttempt].
+func (h *Holders) LogAttempt(err error, a Attempt, log *slog.Logger) { h.gate.LogAttempt(err, a, log) }
+
+// LogDenied logs err if it comes from a denied request.
+//
+// Deprecated: Use [Holders.LogAttempt], which also names the operation.
 func (h *Holders) LogDenied(err error, requestID string, log *slog.Logger) {
-	h.gate.LogDenied(err, requestID, log)
+	h.LogAttempt(err, Attempt{RequestID: requestID}, log)
+}
+
+// RecordUse records that the caller's access token, if it has one, is in use. Requests for
+// signatures must not call it, because it takes a lock that all callers share.
+func (h Holder) RecordUse() {
+	if h.caller.Method == byToken {
+		h.gate.uses.add(TokenUse{ID: h.caller.Credential, Last: failpoint.Now()})
+	}
 }
 
 // Named returns the caller's pod for use in failure reports. The result includes the pod's

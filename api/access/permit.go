@@ -36,11 +36,12 @@ func (r Rule) isForValidator(c Caller) bool {
 	return (r.signing || r.RecallPods) && slices.Contains(holderRule.Roles, c.Role)
 }
 
-// These are the common rules. Each one admits a role and all more privileged roles.
+// These are the common rules. Each one admits a role and the roles that have all of its rights.
 var (
 	Admins   = Rule{Roles: []Role{RoleAdmin}}
 	Changers = Rule{Roles: []Role{RoleAdmin, RoleOperator}}
-	Readers  = Rule{Roles: []Role{RoleAdmin, RoleOperator, RoleViewer}}
+	Auditors = Rule{Roles: []Role{RoleAdmin, RoleAuditor}}
+	Readers  = Rule{Roles: []Role{RoleAdmin, RoleOperator, RoleAuditor, RoleViewer}}
 )
 
 // Object is the resource that a request accesses. The zero value stands for the whole cluster.

@@ -56,6 +56,11 @@ func (u User) name() string {
 	return name
 }
 
+// withoutRole returns the person as the caller of a denied request.
+func (u User) withoutRole() Caller {
+	return Caller{Name: u.name(), Method: byOIDC, Credential: u.Subject}
+}
+
 // LacksAddress reports whether the provider gave no claim "email". A subject with an @ is not
 // necessarily the person's address.
 func (u User) LacksAddress() bool { return u.Email == "" && u.UnverifiedEmail == "" }

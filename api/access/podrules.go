@@ -115,6 +115,10 @@ func (r PodRules) podCaller(p podtoken.Pod) (Caller, *problem.Problem) {
 		MaxKeys:        rule.maxKeys,
 		RemoteKeysOnly: rule.remoteOnly,
 		Pools:          rule.pools,
-		Credential:     p.UID + " of system:serviceaccount:" + p.Namespace + ":" + p.ServiceAccount,
+		Credential:     credentialOf(p),
 	}, nil
+}
+
+func credentialOf(p podtoken.Pod) string {
+	return p.UID + " of system:serviceaccount:" + p.Namespace + ":" + p.ServiceAccount
 }

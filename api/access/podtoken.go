@@ -112,5 +112,6 @@ func (g *Gate) callerOfPod(pod podtoken.Pod, remote string) (Caller, error) {
 	if g.cfg.PodRefused != nil {
 		g.cfg.PodRefused(pod, p.Detail)
 	}
-	return Caller{}, g.Deny(remote, reason, p)
+	refused := Caller{Name: pod.Namespace + "/" + pod.Name, Method: byPodToken, Credential: credentialOf(pod)}
+	return Caller{}, g.denyCaller(refused, remote, reason, p)
 }

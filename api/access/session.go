@@ -152,7 +152,7 @@ func (g *Gate) callerOfSession(
 		return caller, expires, err
 	}
 	if !known {
-		return caller, expires, g.rejectInvalidToken(remote, "unknown-token", "unknown or revoked token")
+		return caller, expires, g.rejectUnknownToken(hash, remote, "unknown or revoked token")
 	}
 	return t.caller, t.expires, g.checkToken(t, remote, rule)
 }
@@ -162,18 +162,19 @@ func (g *Gate) callerOfSession(
 func (g *Gate) callerOfPerson(u User, remote string) (Caller, error) {
 	state := g.state()
 	if state.SuspensionNames(u.Address(), u.Subject) {
-		return Caller{}, g.Deny(remote, suspendedPerson,
+		return Caller{}, g.denyCaller(u.withoutRole(), remote, suspendedPerson,
 			problem.New(problem.Forbidden, "%s is suspended: ask %s", u.name(), cmp.Or(g.cfg.Contact, "an admin")))
 	}
 	if u.ResumeStamp < state.ResumeStamp(u.Address(), u.Subject) {
-		return Caller{}, g.Deny(remote, "ended-session", challengeProblem(`, error="invalid_token"`,
+		return Caller{}, g.denyCaller(u.withoutRole(), remote, "ended-session", challengeProblem(`, error="invalid_token"`,
 			"a suspension ended the session of "+u.name()))
 	}
 	if caller, found := g.cfg.Users.lookup(u); found {
 		g.addresses.record(u, failpoint.Now())
 		return caller, nil
 	}
-	return Caller{}, g.Deny(remote, "oidc", challengeProblem("", "no entry of --oidc-roles matches the user "+u.name()))
+	return Caller{}, g.denyCaller(u.withoutRole(), remote, "oidc",
+		challengeProblem("", "no entry of --oidc-roles matches the user "+u.name()))
 }
 
 // checkOrigin protects against cross-site request forgery. Browsers add cookies and client

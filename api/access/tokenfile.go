@@ -109,8 +109,8 @@ func parseTokens(data []byte) (none parsedFile[map[tokenHash]accessToken], _ err
 		case !TokenName.MatchString(e.Name) || names[e.Name]:
 			return none, fmt.Errorf("%s: invalid or duplicate name %s", entry(), textfile.Quote(e.Name))
 		case !slices.Contains(assignableRoles, e.Role):
-			return none, fmt.Errorf("%s: role %s must be admin, operator or viewer",
-				entry(), textfile.Quote(string(e.Role)))
+			return none, fmt.Errorf("%s: role %s must be %s",
+				entry(), textfile.Quote(string(e.Role)), assignableRolesText)
 		case limitsErr != nil:
 			return none, fmt.Errorf("%s: %w", entry(), limitsErr)
 		}

@@ -109,7 +109,7 @@ func parseUserRoles(data []byte) (none parsedFile[[]userEntry], _ error) {
 		case slices.ContainsFunc([]string{e.Subject, e.Email, e.Group}, hasOuterSpace):
 			return none, fmt.Errorf("%s: remove the spaces around subject, email or group", entry())
 		case e.Role != RoleUser && !slices.Contains(Readers.Roles, e.Role):
-			return none, fmt.Errorf("%s: role %s must be admin, operator, viewer or user",
+			return none, fmt.Errorf("%s: role %s must be admin, operator, auditor, viewer or user",
 				entry(), textfile.Quote(string(e.Role)))
 		case e.Role == RoleUser && len(e.Namespaces)+len(e.Projects)+len(e.Pools) > 0:
 			return none, fmt.Errorf("%s: remove namespaces, projects and pools: "+

@@ -4,23 +4,32 @@ import (
 	"crypto/x509"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// maxSharedUses keeps a member's report to the other members small: it lists at most this many
-// tokens and this many certificates.
+// maxSharedUses keeps a member's report to the other members small: each of its lists of tokens and
+// certificates has at most this many entries.
 const maxSharedUses = 300
 
 // maxSharedCallers is the same limit for the certificates of callers, whose records are longer.
 const maxSharedCallers = 100
 
-// Uses lists the recently used credentials that may need an expiry warning. Members of different
-// versions exchange this list, so its JSON must stay compatible.
+// usePageTime is how long a member reports one page of [Uses].OtherTokens. The other members fetch
+// at least one report in that time.
+const usePageTime = 5 * time.Second
+
+// Uses lists the recently used credentials. Members of different versions exchange this list, so
+// its JSON must stay compatible.
 type Uses struct {
-	Tokens       []TokenUse          `json:"tokens,omitempty"`
+	// Tokens has the tokens that may need an expiry warning.
+	Tokens []TokenUse `json:"tokens,omitempty"`
+	// OtherTokens has the remaining tokens. If they are many, it has one page of them after the
+	// other.
+	OtherTokens  []TokenUse          `json:"otherTokens,omitempty"`
 	Certificates []CertificateUse    `json:"certificates,omitempty"`
 	Callers      []CallerCertificate `json:"callers,omitempty"`
 	// Addresses says whether people's recent sessions had email addresses.
@@ -92,7 +101,8 @@ func (t accessToken) needsUseRecords(now time.Time) bool {
 }
 
 func (u *useTable) recordToken(t accessToken, rule Rule, now time.Time) {
-	if !t.needsUseRecords(now) {
+	// Signing takes the lock only if a warning depends on it. See also [Holder.RecordUse].
+	if rule.signing && !t.needsUseRecords(now) {
 		return
 	}
 	use := TokenUse{ID: t.caller.Credential, Last: now}
@@ -117,27 +127,53 @@ func (u *useTable) recordCertificate(c *x509.Certificate, caller Caller, rule Ru
 	}
 }
 
-// Uses returns the recently used tokens and certificates that may need an expiry warning. This node
-// sends the list to the other members. As a side effect, Uses deletes the usage records that can no
-// longer lead to a warning.
+// LastUse returns when an access token was last sent to any member, as far as this node knows. It
+// returns the zero time if this node knows of no use.
+func (g *Gate) LastUse(id string) time.Time {
+	g.uses.mu.Lock()
+	defer g.uses.mu.Unlock()
+	return g.uses.tokens[id].Last
+}
+
+// Uses returns the used tokens, and the certificates that may need an expiry warning. This node
+// sends the list to the other members. As a side effect, Uses deletes the usage records of tokens
+// that no longer exist.
 func (g *Gate) Uses(view *fsm.View, now time.Time) Uses {
 	obsolete := g.uses.all()
 	uses := Uses{Addresses: g.Addresses()}
+	var others []TokenUse
 	for t := range g.accessTokens(view) {
 		use, used := obsolete[t.caller.Credential]
-		if used && t.needsUseRecords(now) && t.isInUse(use, laterOf(now, t.warningStart())) {
+		delete(obsolete, t.caller.Credential)
+		switch {
+		case !used:
+		case t.needsUseRecords(now) && t.isInUse(use, laterOf(now, t.warningStart())):
 			uses.Tokens = append(uses.Tokens, use)
-			delete(obsolete, use.ID)
+		default:
+			others = append(others, use)
 		}
 	}
 	uses.Certificates = g.uses.prune(obsolete, now)
 	slices.SortFunc(uses.Tokens, func(a, b TokenUse) int { return b.Last.Compare(a.Last) })
+	shared := min(len(uses.Tokens), maxSharedUses)
+	uses.OtherTokens = pageOfUses(append(others, uses.Tokens[shared:]...), now)
+	uses.Tokens = uses.Tokens[:shared]
 	slices.SortFunc(uses.Certificates, func(a, b CertificateUse) int { return a.Expires.Compare(b.Expires) })
-	uses.Tokens = uses.Tokens[:min(len(uses.Tokens), maxSharedUses)]
 	uses.Certificates = uses.Certificates[:min(len(uses.Certificates), maxSharedUses)]
 	uses.Callers = g.uses.callers.inUse(now)
 	uses.Callers = uses.Callers[:min(len(uses.Callers), maxSharedCallers)]
 	return uses
+}
+
+// pageOfUses returns the part of the list whose turn it is.
+func pageOfUses(list []TokenUse, now time.Time) []TokenUse {
+	if len(list) <= maxSharedUses {
+		return list
+	}
+	slices.SortFunc(list, func(a, b TokenUse) int { return strings.Compare(a.ID, b.ID) })
+	pages := slices.Collect(slices.Chunk(list, maxSharedUses))
+	turn := max(0, now.UnixMilli()/usePageTime.Milliseconds())
+	return pages[turn%int64(len(pages))]
 }
 
 // prune deletes the usage records of the tokens in the map obsolete, unless a token was used again
@@ -160,7 +196,7 @@ func (g *Gate) LearnUses(uses Uses) {
 	for _, c := range uses.Callers {
 		g.uses.callers.add(c)
 	}
-	for _, use := range uses.Tokens {
+	for _, use := range slices.Concat(uses.Tokens, uses.OtherTokens) {
 		g.uses.add(use)
 	}
 }

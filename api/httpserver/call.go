@@ -106,7 +106,7 @@ func (c *Call) Lists(k *fsmpb.Key) bool {
 // Log returns a logger that adds the request and its caller to every message.
 func (c *Call) Log() *slog.Logger {
 	return c.server.cfg.Logger.With("caller", c.Caller.Name, "remote", c.Caller.Remote, "method", c.Request().Method,
-		"route", c.route.Path, "request_id", c.RequestID())
+		"route", c.route.Path, "request_id", c.RequestID(), "credential", c.Caller.Credential)
 }
 
 // permit determines the request's object and checks the caller's access to it. Nothing else sets

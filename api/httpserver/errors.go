@@ -8,6 +8,7 @@ import (
 
 	"github.com/labstack/echo/v4"
 
+	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/refusaltext"
@@ -120,8 +121,15 @@ func (c *Call) fail(err error) {
 
 func (c *Call) logFailure(err error, p *problem.Problem) {
 	s := c.server
-	s.gate.LogDenied(err, c.id, s.cfg.Logger)
+	c.LogDenied(err)
 	if p.Kind == problem.Internal && !errors.Is(c.Context().Err(), context.Canceled) {
 		s.cfg.Logger.Error("request failed", "request_id", c.id, "route", c.route.Path, "error", err)
 	}
+}
+
+// LogDenied logs err if it comes from a denied request. A handler calls it only if it answers such
+// an error itself instead of returning it.
+func (c *Call) LogDenied(err error) {
+	attempt := access.Attempt{RequestID: c.id, Method: c.route.Method, Route: c.route.Path, Caller: c.Caller}
+	c.server.gate.LogAttempt(err, attempt, c.server.cfg.Logger)
 }

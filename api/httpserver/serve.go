@@ -86,7 +86,9 @@ func (s *Server) drain(ctx context.Context, server *http.Server) {
 	if err := server.Shutdown(ctx); err != nil {
 		s.cfg.Logger.Warn("shutdown timeout with open requests", "error", err)
 		_ = server.Close()
+		return
 	}
+	_ = s.pendingRecords.Wait() // They log their own failures.
 }
 
 // IsLoopback reports whether host:port, or a host, is a loopback address.

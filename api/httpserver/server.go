@@ -15,6 +15,7 @@ import (
 	"github.com/labstack/echo/v4"
 	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/otel/trace"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/fsm"
@@ -98,6 +99,8 @@ type Server struct {
 	Routes       []Route
 	// guardLock is the lock of [Call.Guard].
 	guardLock chan struct{}
+	// pendingRecords has the goroutines of [Call.RecordLater].
+	pendingRecords errgroup.Group
 }
 
 // New creates a server for the routes. The gate authenticates and authorizes every request.
@@ -117,6 +120,7 @@ func New(cfg Config, gate *access.Gate, routes []Route) (*Server, error) {
 		guardLock:    make(chan struct{}, 1),
 		forwardSlots: newForwardSlots(cfg.MaxConnections),
 	}
+	s.pendingRecords.SetLimit(maxPendingRecords)
 	var err error
 	s.metrics, err = newMetrics(s)
 	if err != nil {

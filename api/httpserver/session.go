@@ -74,6 +74,9 @@ func (c *Call) Session() wire.Session {
 // OffersOIDC reports whether /v1/session/oidc is configured.
 func (c *Call) OffersOIDC() bool { return c.server.gate.OffersOIDC() }
 
+// LastUse is [access.Gate.LastUse].
+func (c *Call) LastUse(tokenID string) time.Time { return c.server.gate.LastUse(tokenID) }
+
 // LastWithoutAddress is [access.Gate.LastWithoutAddress].
 func (c *Call) LastWithoutAddress() time.Time { return c.server.gate.LastWithoutAddress() }
 

@@ -36,8 +36,8 @@ const (
 // disclosure of keys.
 //
 // The leader writes an audit record before it sends the first byte. If the caller asks for a stale
-// read, any other node can also create a backup, even if there is no leader. Such a node cannot
-// write audit records, so it only logs a message.
+// read, any other node can also create a backup, even if there is no leader. Such a node passes
+// the record to the leader in the background.
 func (s *Service) downloadBackup(c *httpserver.Call) (httpserver.Answer, error) {
 	creator := create.Creator{KeySource: s.cfg.Seal, Node: c.Node().Status().NodeID, Program: s.cfg.Version}
 	b, err := creator.Prepare(c.View, time.Now())
@@ -71,16 +71,18 @@ func (s *Service) downloadBackup(c *httpserver.Call) (httpserver.Answer, error) 
 	return a, nil
 }
 
-// recordBackup writes the audit record for a backup. It does nothing unless this node is the
-// leader.
+// recordBackup writes the audit record for a backup. Only the leader waits for it.
 func recordBackup(c *httpserver.Call, m *backup.Manifest) error {
-	if !c.Node().Status().IsLeader {
-		return nil
-	}
 	record := &fsmpb.RecordAct{
 		Action: auditaction.BackupMake.Name(),
 		Object: m.FileID,
 		Detail: fmt.Sprintf("the state of index %d, with %d keys", m.Index, m.Counts.Keys),
+	}
+	if !c.Node().Status().IsLeader {
+		// The record has the time at which it is written, which can be much later.
+		record.Detail += fmt.Sprintf(", from member %s at %s", m.Node, time.Now().UTC().Format(time.RFC3339))
+		c.RecordLater(record)
+		return nil
 	}
 	_, err := c.Propose(fsmpb.NewCommand(record))
 	if err != nil && !errors.Is(err, fsm.Refused(fsm.FeatureRefused)) {

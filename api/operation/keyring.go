@@ -58,8 +58,10 @@ func listKEKs(view *fsm.View) []wire.SealKey {
 		}
 		return byID[id]
 	}
+	added := seal.Added(view)
 	for _, k := range seal.Wrapping(view) {
 		key := get(k.ID)
+		key.Added = added[k.ID]
 		key.Wraps = true
 		key.Version = k.Version
 	}

@@ -137,19 +137,20 @@ func (s *Service) Routes() []httpserver.Route {
 		withoutState = httpserver.WithoutState
 	)
 	admins := httpserver.Access{Rule: access.Admins}
+	auditors := httpserver.Access{Rule: access.Auditors}
 	changers := httpserver.Access{Rule: access.Changers}
 	readers := httpserver.Access{Rule: access.Readers}
 	clusterReaders := httpserver.Access{
 		Rule: access.Rule{Roles: []access.Role{
-			access.RoleAdmin, access.RoleOperator, access.RoleViewer, access.RolePod, access.RoleUser,
+			access.RoleAdmin, access.RoleOperator, access.RoleAuditor, access.RoleViewer, access.RolePod, access.RoleUser,
 		}},
 		Object: httpserver.OwnOnly,
 	}
 	restoreParams := []string{"replaceCluster", "forceOlder", "dryRun", "keepRemovedKeks"}
 	return append([]httpserver.Route{
-		op(get, "/v1/audit", admins.WithSessions(), reads, s.listAudit, "from", "limit", "action",
+		op(get, "/v1/audit", auditors.WithSessions(), reads, s.listAudit, "from", "limit", "action",
 			"caller", "object", "key"),
-		op(get, "/v1/tokens", admins.WithSessions(), reads, s.listTokens),
+		op(get, "/v1/tokens", auditors.WithSessions(), reads, s.listTokens),
 		op(post, "/v1/tokens", admins.NoSessions(), onLeader, httpserver.WithBody(s.createToken)),
 		op(post, "/v1/tokens/extend", admins.NoSessions(), onLeader, httpserver.WithBody(s.extendTokens)),
 		op(del, "/v1/tokens/{id}", admins.WithSessions(), onLeader, s.revokeToken),

@@ -25,9 +25,15 @@ const tokenIDForm = "expected 16 hex digits, as in the list of tokens"
 func (s *Service) listTokens(c *httpserver.Call) (httpserver.Answer, error) {
 	list := wire.TokenList{Tokens: []wire.Token{}}
 	for t := range c.View.Tokens("") {
-		list.Tokens = append(list.Tokens, tokenOf(t))
+		list.Tokens = append(list.Tokens, listedToken(c, t))
 	}
 	return httpserver.OK(list), nil
+}
+
+func listedToken(c *httpserver.Call, t *fsmpb.Token) wire.Token {
+	w := tokenOf(t)
+	w.LastUsed = c.LastUse(t.GetId()).UTC().Truncate(time.Second)
+	return w
 }
 
 // createToken stores a new access token. The request contains only the token's hash, not the token.
@@ -42,7 +48,10 @@ func (s *Service) createToken(c *httpserver.Call, body wire.NewToken) (httpserve
 	}
 	if !body.Role.Valid() {
 		return httpserver.Answer{}, problem.BadField("role",
-			"%s must be admin, operator, viewer, user or pod", problem.Quote(string(body.Role)))
+			"%s must be admin, operator, auditor, viewer, user or pod", problem.Quote(string(body.Role)))
+	}
+	if p := access.CheckAuditorLevel(c.Node().View()); p != nil && body.Role == wire.TokenRoleAuditor {
+		return httpserver.Answer{}, p
 	}
 	if err := access.CheckLimits(body.Namespaces, body.Projects, body.Pools); err != nil {
 		return httpserver.Answer{}, err

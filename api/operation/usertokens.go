@@ -22,8 +22,12 @@ func (s *Service) userTokenRoutes() []httpserver.Route {
 		}
 		return access.Object{Clouds: true, Project: c.Param("project")}, nil
 	}}
+	listers := httpserver.Access{
+		Rule:   access.Rule{Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RoleAuditor}},
+		Object: who.Object,
+	}
 	return []httpserver.Route{
-		httpserver.NewRoute(http.MethodGet, path, who.WithSessions(), httpserver.Reads, listUserTokens),
+		httpserver.NewRoute(http.MethodGet, path, listers.WithSessions(), httpserver.Reads, listUserTokens),
 		httpserver.NewRoute(http.MethodPost, path, who.NoSessions(), httpserver.OnLeader,
 			httpserver.WithBody(s.createUserToken)),
 		httpserver.NewRoute(http.MethodDelete, path+"/{id}", who.WithSessions(),
@@ -40,7 +44,7 @@ func listUserTokens(c *httpserver.Call) (httpserver.Answer, error) {
 	list := wire.TokenList{Tokens: []wire.Token{}}
 	for t := range c.View.Tokens("") {
 		if fsm.IsTokenOf(t, project, cloud) {
-			list.Tokens = append(list.Tokens, tokenOf(t))
+			list.Tokens = append(list.Tokens, listedToken(c, t))
 		}
 	}
 	return httpserver.OK(list), nil

@@ -19,7 +19,7 @@ type activityList struct {
 	folded []events.Row
 	Next   uint64
 	// Records is the URL of the full audit records, starting at the oldest listed event. It is set
-	// for admins only.
+	// for admins and auditors only.
 	Records string
 	// Key is set if the events are the history of this key. Notes then says what that history
 	// cannot show.

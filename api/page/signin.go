@@ -84,6 +84,7 @@ func (s *Service) signIn(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	err = c.SignIn(token)
 	if p, denied := errors.AsType[*problem.Problem](err); denied {
+		c.LogDenied(err)
 		return s.refuseToken(c, p.Kind.Status, form.Get("next"), p.Detail)
 	}
 	return seeOther(localAddress(form.Get("next"))), err

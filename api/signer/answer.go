@@ -14,6 +14,7 @@ import (
 )
 
 func (s *Server) publicKeys(w http.ResponseWriter, r *http.Request, holder access.Holder, _ *signer.Failure) error {
+	holder.RecordUse()
 	list, err := s.keysOf(holder)
 	if len(list) == 0 { // This node's state may lag behind, so update it and try again.
 		err = s.cfg.Signer.Update(r.Context())

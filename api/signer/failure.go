@@ -102,7 +102,7 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, holder access.Hold
 		}
 	}
 	if p := (*problem.Problem)(nil); errors.As(err, &p) {
-		s.cfg.Holders.LogDenied(err, r.Header.Get("X-Request-Id"), s.cfg.Logger)
+		s.cfg.Holders.LogAttempt(err, attemptOf(r, holder), s.cfg.Logger)
 		err = errors.New(p.Detail)
 	}
 	if f.Type == shareRequest && status == http.StatusPreconditionFailed {
@@ -123,6 +123,11 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, holder access.Hold
 		w.Header().Set("WWW-Authenticate", `Basic realm="keysteward", charset="UTF-8"`)
 	}
 	answerFailure(w, status, f.Reason, err)
+}
+
+func attemptOf(r *http.Request, holder access.Holder) access.Attempt {
+	method, route, _ := strings.Cut(r.Pattern, " ")
+	return access.Attempt{RequestID: r.Header.Get("X-Request-Id"), Method: method, Route: route, Caller: holder.Caller()}
 }
 
 func answerFailure(w http.ResponseWriter, status int, reason string, err error) {

@@ -29,6 +29,7 @@ const shortReportBytes = 16 << 10
 func (s *Server) handleShareReport(
 	w http.ResponseWriter, r *http.Request, holder access.Holder, f *signer.Failure,
 ) error {
+	holder.RecordUse()
 	f.Type = shareRequest
 	if err := holder.RequirePod(); err != nil {
 		return err

@@ -165,6 +165,7 @@ func (s *Service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	user.AddressUnknown = s.provider.missesAddress(id, a)
 	user.WantedCloud = a.Cloud
 	if err := c.SignInUser(user); err != nil {
+		c.LogDenied(err)
 		return s.redirectRefused(c, a, id, err), nil
 	}
 	if id.userInfoFailure != "" {

@@ -20,7 +20,7 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	if err := s.checkRequest(c.Caller, body); err != nil {
+	if err := s.checkRequest(c, body); err != nil {
 		return httpserver.Answer{}, err
 	}
 	body.Pool = httpserver.PoolName(body.Pool)

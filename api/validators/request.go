@@ -52,7 +52,8 @@ func podOfBody(c *httpserver.Call) (access.Object, error) {
 }
 
 // checkRequest returns an error for the first invalid field of the request.
-func (s *Service) checkRequest(by access.Caller, r allocationBody) error {
+func (s *Service) checkRequest(c *httpserver.Call, r allocationBody) error {
+	by := c.Caller
 	if !naming.IsPodUID(r.PodUID) {
 		return problem.BadField("podUid", naming.PodUIDWanted)
 	}
@@ -67,8 +68,9 @@ func (s *Service) checkRequest(by access.Caller, r allocationBody) error {
 		return problem.BadField("shrink", "keystores cannot be taken back: it needs remoteSigner")
 	}
 	if by.RemoteKeysOnly && !r.RemoteSigner {
-		return problem.New(problem.Forbidden, "the servers' --pods or its role allow pod %s no keystores: "+
-			"request keys with the remote signer (keysteward allocate --remote-signer)", by.Name)
+		return c.Deny("limits", problem.New(problem.Forbidden,
+			"the servers' --pods or its role allow pod %s no keystores: "+
+				"request keys with the remote signer (keysteward allocate --remote-signer)", by.Name))
 	}
 	if r.RemoteSigner && (r.Recipient != nil || r.SlashingProtection) {
 		return problem.BadField("remoteSigner",

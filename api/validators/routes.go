@@ -3,6 +3,7 @@ package validators
 import (
 	"cmp"
 	"net/http"
+	"slices"
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
@@ -20,7 +21,7 @@ var (
 	renewers   = httpserver.Access{Rule: access.Rule{Roles: allocators.Roles, RecallPods: true}, Object: podOfPath}
 	podReaders = httpserver.Access{
 		Rule: access.Rule{
-			Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RoleViewer, access.RolePod},
+			Roles: slices.Concat(access.Readers.Roles, []access.Role{access.RolePod}),
 		},
 		Object: podOfPath,
 	}

@@ -761,6 +761,7 @@ func (e StakeOperationKind) Valid() bool {
 // Defines values for TokenRole.
 const (
 	TokenRoleAdmin    TokenRole = "admin"
+	TokenRoleAuditor  TokenRole = "auditor"
 	TokenRoleOperator TokenRole = "operator"
 	TokenRolePod      TokenRole = "pod"
 	TokenRoleUser     TokenRole = "user"
@@ -771,6 +772,8 @@ const (
 func (e TokenRole) Valid() bool {
 	switch e {
 	case TokenRoleAdmin:
+		return true
+	case TokenRoleAuditor:
 		return true
 	case TokenRoleOperator:
 		return true
@@ -4120,7 +4123,7 @@ type Person struct {
 	// Email Letter case is ignored. It also matches an address that the provider has not verified.
 	Email string `json:"email,omitempty,omitzero"`
 
-	// Reason Why the person is suspended; at most 200 bytes. Only admins, operators and viewers see it.
+	// Reason Why the person is suspended; at most 200 bytes. Only admins, operators, auditors and viewers see it.
 	Reason string `json:"reason,omitempty,omitzero"`
 
 	// Subject The claim `sub`.
@@ -4822,7 +4825,9 @@ type Seal struct {
 
 // SealKey A key-encryption key that wraps the root key, or that a member is configured with.
 type SealKey struct {
-	ID string `json:"id"`
+	// Added When the key began to wrap the root key. It can be absent if version 0.10.0 or older added the key.
+	Added time.Time `json:"added,omitempty,omitzero"`
+	ID    string    `json:"id"`
 
 	// Kind file, passphrase, tpm or kms.
 	Kind string `json:"kind"`
@@ -5266,6 +5271,9 @@ type Token struct {
 	// Extended When the token was last extended.
 	Extended time.Time `json:"extended,omitempty,omitzero"`
 	ID       string    `json:"id"`
+
+	// LastUsed Only in lists: when a member last received the token, even if it had expired. Absent if the members know of no use. They keep this in memory, and requests for signatures may not count.
+	LastUsed time.Time `json:"lastUsed,omitempty,omitzero"`
 
 	// MaxKeys Of the role pod.
 	MaxKeys    int      `json:"maxKeys,omitempty,omitzero"`

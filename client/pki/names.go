@@ -28,7 +28,7 @@ var (
 )
 
 // Roles returns the roles of client certificates.
-func Roles() []string { return []string{"admin", "operator", "viewer"} }
+func Roles() []string { return []string{"admin", "operator", "auditor", "viewer"} }
 
 // ParseNodes parses a list of nodes. An entry NAME=HOST begins a node, and each following entry
 // without "=" is another host of that node.

@@ -56,6 +56,9 @@ func (c *components) memberHandlers() map[string]http.Handler {
 			// c.api does not exist yet when this handler is created, so it is read at each request.
 			c.api.ServeForwarded(w, r)
 		}),
+		httpserver.RecordPath: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			c.api.ServeRecord(w, r)
+		}),
 	}
 	if c.signer != nil {
 		maps.Copy(handlers, c.signer.Handlers())

@@ -101,7 +101,7 @@ func Open(name string, r Request) (*Dialog, error) {
 		return nil, problem.New(problem.NotFound, "no such action")
 	case !Offered(name, r.Caller):
 		return nil, r.Deny("role", problem.New(problem.Forbidden,
-			"the role or the limits of %s do not permit this", r.Caller.Name))
+			"the role or the limits of %s do not permit the action %s", r.Caller.Name, name))
 	}
 	d, err := a.open(r)
 	if err != nil {

@@ -64,7 +64,7 @@ func suspendCommand(a *kit.App) *cobra.Command {
 service accounts are deleted in all Kubernetes clusters. A restore keeps the suspension.
 
 The subjects that have used her address lose their logical clouds too, under any address. They
-keep their roles, so also suspend the --subject of a viewer, operator or admin.
+keep their roles, so also suspend the --subject of anybody whose role is not user.
 
 If the OIDC provider gives no addresses, a new address is refused, because that could keep
 everybody from signing in. Give her --subject instead.

@@ -118,7 +118,7 @@ func (l *listing) sealKeys(ctx context.Context, cmd *cobra.Command, c *client.Cl
 }
 
 func sealKeysTable(g *kit.Grid, keys []wire.SealKey) {
-	g.Header("KEY-ENCRYPTION KEY", "USABLE", "NODES")
+	g.Header("KEY-ENCRYPTION KEY", "USABLE", "NODES", "ADDED")
 	for _, k := range keys {
 		usable := "yes"
 		switch {
@@ -127,7 +127,11 @@ func sealKeysTable(g *kit.Grid, keys []wire.SealKey) {
 		case !k.Wraps:
 			usable = "no: run keysteward seal add " + k.ID
 		}
-		g.Row(k.ID, usable, strings.Join(k.Nodes, ", "))
+		added := ""
+		if k.Wraps {
+			added = dateText(k.Added)
+		}
+		g.Row(k.ID, usable, strings.Join(k.Nodes, ", "), added)
 	}
 }
 

@@ -16,8 +16,8 @@ import (
 )
 
 var tokenRoles = []string{
-	string(wire.TokenRoleAdmin), string(wire.TokenRoleOperator), string(wire.TokenRoleViewer),
-	string(wire.TokenRoleUser), string(wire.TokenRolePod),
+	string(wire.TokenRoleAdmin), string(wire.TokenRoleOperator), string(wire.TokenRoleAuditor),
+	string(wire.TokenRoleViewer), string(wire.TokenRoleUser), string(wire.TokenRolePod),
 }
 
 func TokensCommand(a *kit.App) *cobra.Command {

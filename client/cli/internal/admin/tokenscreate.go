@@ -39,8 +39,9 @@ with --out written to a new file that only you can read. The cluster receives on
 SHA-256 hash.
 
 Roles: an admin may do everything, an operator may allocate and release keys, a viewer
-may read. With --namespace, --pool or --project the token is valid only for these, and not
-for requests about the whole cluster. Pods in Kubernetes need no access token: they
+may read, and an auditor may also read the audit records and list tokens. With --namespace,
+--pool or --project the token is valid only for these, and not for requests about the whole
+cluster, such as those for audit records. Pods in Kubernetes need no access token: they
 authenticate with their projected service-account token.
 
 Elsewhere a validator gets the role pod (--pod, --max-keys): it may request and release

@@ -46,14 +46,26 @@ func (l *tokensListFlags) run(ctx context.Context, cmd *cobra.Command, c *client
 		return !l.HasState(tokenState(t)) || ofOtherNamespace
 	})
 	return l.Print(cmd.OutOrStdout(), wire.TokenList{Tokens: list}, func(g *kit.Grid) {
-		g.Header("ID", "NAME", "ROLE", "NAMESPACES", "PROJECTS", "EXPIRES", "CREATED", "BY", "POOLS")
+		g.Header("ID", "NAME", "ROLE", "NAMESPACES", "PROJECTS", "EXPIRES", "CREATED", "BY", "LAST USED", "POOLS")
 		g.OmitIfAll("POOLS", "")
 		for _, t := range list {
 			g.Row(t.ID, t.Name, t.Role, namespacesOf(t), projectsOf(t), expiryText(t),
-				t.Created.UTC().Format(time.RFC3339), t.CreatedBy, strings.Join(t.Pools, ","))
+				t.Created.UTC().Format(time.RFC3339), t.CreatedBy, dateText(t.LastUsed), strings.Join(t.Pools, ","))
 		}
 		g.Note("%s, without those of the servers' --token-hashes", format.Plural(len(list), "token"))
+		if slices.ContainsFunc(list, func(t wire.Token) bool { return t.LastUsed.IsZero() }) {
+			g.Note("An unknown last use does not prove that a token is unused: " +
+				"the nodes forget uses when they all stop, and signing alone may not count.")
+		}
 	})
+}
+
+// dateText formats a time that the servers may not know.
+func dateText(t time.Time) string {
+	if t.IsZero() {
+		return "unknown"
+	}
+	return t.UTC().Format(time.RFC3339)
 }
 
 func namespacesOf(t wire.Token) string {
