@@ -85,6 +85,7 @@ func TestEveryFieldOfTheKeyringHasASafeSide(t *testing.T) {
 		"Keys":    "the backup's, which its secrets need",
 		"Wraps":   "the backup's, less the keys that were removed since",
 		"Removed": "both, through Removals.Since",
+		"Added":   "the backup's, which belong to its Wraps",
 	}
 	for field := range reflect.TypeFor[keyringRecord]().Fields() {
 		require.Contains(t, sides, field.Name,
