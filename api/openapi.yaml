@@ -451,6 +451,33 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/ExportedKeys"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/keys/erase:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: eraseKeys
+      tags: [keys]
+      summary: Remove the secrets of imported keys
+      description: |
+        Erases all keys or none. Each must be imported, and either be retired with its stake
+        withdrawn, or be exported by one of `openedExports`, with no exit awaited (409
+        `wrong-state`). Repeating the request is safe. The public key, its signing history and its
+        events stay. Older backups keep the encrypted secret, and so do the nodes' old log entries
+        and snapshots for up to three weeks. Needs feature level 13. Roles: admin.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/KeyErasure"}
+      responses:
+        "200":
+          description: The secrets are erased.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ErasedKeys"}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/keys/import-history:
     parameters:
       - {$ref: "#/components/parameters/Forward"}
@@ -4549,7 +4576,7 @@ components:
       additionalProperties: false
       required: [operation, pubkeys]
       properties:
-        operation: {type: string, enum: [exit, export, import, move, retire]}
+        operation: {type: string, enum: [erase, exit, export, import, move, retire]}
         pubkeys: {type: array, items: {type: string}, description: "1 to 10,000 public keys. A move is checked in batches of 1,000."}
         pool: {type: string, description: The destination of a move or an import.}
     KeyFindings:
@@ -4675,6 +4702,7 @@ components:
         adopted: {$ref: "#/components/schemas/Stake"}
         noDeposit: {type: boolean, description: "The chain has no final deposit for this imported key. It is not allocated until there is one, or an operator allows it."}
         returned: {type: boolean, description: "The key was retired, and imported again."}
+        erasedAt: {type: string, format: date-time, description: "When the secret of this imported key was erased."}
         reimportable: {type: boolean, description: "The key is retired, and returns if its keystore is imported."}
         restsUntil: {type: string, description: "What ends the quarantine of an imported or adopted key."}
         quarantineEndsAt: {type: string, format: date-time, description: "Estimate of when that quarantine ends. Absent if time alone does not end it, or if the end is overdue."}
@@ -5476,6 +5504,25 @@ components:
       properties:
         secrets: {$ref: "#/components/schemas/Sealed"}
         pauses: {type: array, items: {$ref: "#/components/schemas/Pause"}, description: "The pauses that cover exported keys. They cannot stop the exported copies."}
+    KeyErasure:
+      type: object
+      additionalProperties: false
+      required: [pubkeys]
+      properties:
+        pubkeys:
+          type: array
+          description: 1 to 1,000 public keys.
+          items: {type: string}
+        openedExports:
+          type: array
+          description: Confirms that the keystores of these exports were opened with their passwords. An exported key has its export's ID in `retiredDetail`. If no keystore of a key exists, nobody can sign for its stake again.
+          items: {type: string}
+    ErasedKeys:
+      type: object
+      additionalProperties: false
+      required: [erased]
+      properties:
+        erased: {type: array, items: {$ref: "#/components/schemas/Key"}}
     SealedSeed:
       type: object
       additionalProperties: false

@@ -90,6 +90,7 @@ var onRecord = map[protoreflect.Name]string{
 
 	"adopt_more_keys": "",
 	"export_keys":     "",
+	"erase_keys":      "",
 	"observe_imports": "",
 	"waive_deposit":   "",
 

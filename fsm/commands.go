@@ -94,6 +94,8 @@ var commands = commandTable(
 	newCommandRow(keyTxn.observeValidators, baseLevel, duringRestore, nil),
 	newCommandRow(keyTxn.retireKeys, baseLevel, duringRestore, keysSubject[*fsmpb.RetireKeys](auditaction.KeyRetire)),
 	newCommandRow(keyTxn.exportKeys, ExportLevel, afterRestore, keysSubject[*fsmpb.ExportKeys](auditaction.KeyExport)),
+	newCommandRow(keyTxn.eraseKeys, NetworkChangeLevel, afterRestore,
+		keysSubject[*fsmpb.EraseKeys](auditaction.KeyErase)),
 
 	// Pools
 	newCommandRow(poolTxn.putPool, PoolLevel, duringRestore, func(c *fsmpb.PutPool) auditSubject {

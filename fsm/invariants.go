@@ -37,6 +37,7 @@ func (v *View) Check() error {
 	c.checkKeystoreRequests()
 	c.checkCountedExits()
 	c.checkSubmittedExits()
+	c.checkErasures()
 	return errors.Join(c.violations...)
 }
 
@@ -183,7 +184,8 @@ func (c *invariantChecker) checkKeys() {
 // generated key may have a deposit that the cluster pays.
 func (c *invariantChecker) checkImported(k *fsmpb.Key) {
 	importedWithIndex := k.GetImported() && k.GetIndex() != 0
-	if k.GetImported() != (len(k.GetSealed()) > 0) || importedWithIndex {
+	hadSecret := hasCiphertext(k) || (IsErased(k) && c.view.Erasure(k.GetPubkey()) != nil)
+	if k.GetImported() != hadSecret || importedWithIndex {
 		c.failf("key %x, imported: %t, has index %d and a sealed secret of %d bytes",
 			k.GetPubkey(), k.GetImported(), k.GetIndex(), len(k.GetSealed()))
 	}

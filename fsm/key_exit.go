@@ -56,6 +56,11 @@ func (w keyTxn) allowExits(c *fsmpb.AllowExits) Result {
 	if n := len(c.GetExits()); n == 0 || n > MaxExits {
 		return Result{Refusal: refuseExitsInvalid(n, MaxExits)}
 	}
+	for _, pubkey := range exitingKeys(c) {
+		if IsErased(w.key(pubkey)) {
+			return Result{Refusal: refuseKeyErased(hexName(pubkey))}
+		}
+	}
 	if refusal := w.countExits(exitingKeys(c), c.GetMaxPerDay()); refusal != nil {
 		return Result{Refusal: refusal}
 	}

@@ -101,6 +101,7 @@ func (w keyTxn) reimportRetiredKey(old *fsmpb.Key, sealed []byte, pool uint32, c
 		k.Imported = true
 		k.Index = 0
 		k.Sealed = sealed
+		w.endErasure(k.GetPubkey())
 	}
 	w.putKey(k)
 	w.restores().endCarriedPause(k.GetPubkey())

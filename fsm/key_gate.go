@@ -178,6 +178,8 @@ func (g *keyGate) refuseExporter(k *fsmpb.Key, c *fsmpb.ExportKeys) *Refusal {
 	name := hexName(k.GetPubkey())
 	held := k.GetState() == fsmpb.KeyState_KEY_STATE_HELD
 	switch {
+	case IsErased(k):
+		return refuseKeyErased(name)
 	case isRestoreOpen(g.meta):
 		return refuseDuringRestore(g.meta)
 	case held && !g.allocationOf(k).GetRemote():

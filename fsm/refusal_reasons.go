@@ -132,8 +132,14 @@ var (
 		"the deposit for %x is not planned")
 	refuseDepositTransactionInvalid = reason3(Invalid, "deposit-transaction-invalid", "key bytes hash-bytes",
 		"the transaction for %x has %d bytes, its hash %d")
-	refuseExportIDInvalid = reason1(Invalid, "export-id-invalid", "most", "")
-	refuseFeatureLevelLow = reason2(FeatureRefused, "feature-level-low", "needed level",
+	refuseErasureAfterUndoneImport = reason1(WrongState, "erasure-after-undone-import", "key", "")
+	refuseErasureCountInvalid      = reason2(Invalid, "erasure-count-invalid", "keys most", "")
+	refuseErasureDuringExit        = reason1(WrongState, "erasure-during-exit", "key", "")
+	refuseErasureOfDerived         = reason1(WrongState, "erasure-of-derived", "key", "")
+	refuseErasureOfStaked          = reason1(WrongState, "erasure-of-staked", "key", "")
+	refuseErasureUnconfirmed       = reason2(WrongState, "erasure-unconfirmed", "key export", "")
+	refuseExportIDInvalid          = reason1(Invalid, "export-id-invalid", "most", "")
+	refuseFeatureLevelLow          = reason2(FeatureRefused, "feature-level-low", "needed level",
 		"this needs feature level %d, and the cluster is at %d until the programs of all members know more")
 	refuseFenceOutdated = reason3(StaleFence, "fence-outdated", "fence pod current",
 		"fence %d: the allocation of pod %s is at fence %d")
@@ -159,6 +165,7 @@ var (
 	refuseKeyCountInvalid   = reason2(Invalid, "key-count-invalid", "keys most", "%d keys: want 1 to %d")
 	refuseKeyDepositPending = reason1(KeyInUse, "key-deposit-pending", "key",
 		"key %s has a deposit on its way, which can not be stopped")
+	refuseKeyErased        = reason1(WrongState, "key-erased", "key", "")
 	refuseKeyExported      = reason2(WrongState, "key-exported", "key export", "")
 	refuseKeyFenceOutdated = reason3(StaleFence, "key-fence-outdated", "fence key current",
 		"fence %d: the key %s is at fence %d")

@@ -202,9 +202,9 @@ func (v *View) DiscardedImports(backup *View) iter.Seq[[]byte] {
 				continue
 			}
 			saved := backup.Key(k.GetPubkey())
-			lost := saved == nil || isGenerated(saved) || isUnpaid(backup.Deposit(k.GetPubkey()))
+			lost := saved == nil || IsErased(saved) || isGenerated(saved) || isUnpaid(backup.Deposit(k.GetPubkey()))
 			retiredAgain := k.GetReturned() && k.GetRetiredReason() == "" && saved.GetRetiredReason() != ""
-			discarded := (k.GetImported() && lost) || retiredAgain
+			discarded := (hasCiphertext(k) && lost) || retiredAgain
 			if discarded && !yield(k.GetPubkey()) {
 				return
 			}

@@ -54,6 +54,9 @@ func (w restoreTxn) rewind(c *fsmpb.FinishRestore, backup *View, old *entryTxn) 
 		w.keepMoves(old, noRestoreSince)
 		w.keys().keepCountedExits(old)
 	}
+	if sameCluster {
+		w.carryErasures(backup, old)
+	}
 	if w.follows(restoresCarryBlocks) {
 		w.carryBlocks(backup, old)
 		w.keepPauses(old)

@@ -50,15 +50,16 @@ var restoreRules = map[string]restoreRule{
 	tablePersonMarks: {rows: merged}, // keepSuspensions
 
 	tableKeys: {madeSafe, map[restorePolicy]string{
-		// rewindKey, carryBlocks, keepOffered, keepMoves
+		// rewindKey, carryBlocks, carryErasures, keepOffered, keepMoves
 		fromBackup: "pubkey ordinal index imported " +
-			"sealed returned proven_second validator_status validator_index effective_balance_gwei",
-		merged:   "state retired_reason retired_detail paused origin adopted",
+			"returned proven_second validator_status validator_index effective_balance_gwei",
+		merged:   "state retired_reason retired_detail paused origin adopted sealed",
 		madeSafe: "restored holder fence proof proof_fence proven_wall_ms free_at_ms deposit_check",
 		dropped:  "reserved_by",
 	}},
 	tableAllocations: {rows: madeSafe}, // rewindAllocation
 	tableRequests:    {rows: dropped},
+	tableErasures:    {rows: merged}, // carryErasures
 
 	tableSigningHistory:  {rows: merged}, // rewindHistories
 	tableSigningRefusals: {rows: fromBackup},

@@ -114,6 +114,7 @@ func schema() *memdb.DBSchema {
 
 		tableSubmittedExits: newTable(tableSubmittedExits, (*fsmpb.SubmittedExit).GetPubkey),
 		tableCredentials:    newTable(tableCredentials, (*fsmpb.ObservedCredentials).GetPubkey),
+		tableErasures:       newTable(tableErasures, (*fsmpb.Erasure).GetPubkey),
 
 		tableKeys: keyTable(),
 		tableRequests: rowsWatched(newTable(

@@ -219,6 +219,8 @@ func rowOfLaterRecord(rec *fsmpb.Record) (string, any) {
 		return tableSuspensions, r.Suspension
 	case *fsmpb.Record_PersonMark:
 		return tablePersonMarks, r.PersonMark
+	case *fsmpb.Record_Erasure:
+		return tableErasures, r.Erasure
 	}
 	return "", nil
 }

@@ -133,6 +133,8 @@ func (v *View) yieldLaterTables(yield func(*fsmpb.Record) bool) bool {
 		return &fsmpb.Record{Record: &fsmpb.Record_Suspension{Suspension: s}}
 	}) && yieldRows(v, tablePersonMarks, yield, func(m *fsmpb.PersonMark) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_PersonMark{PersonMark: m}}
+	}) && yieldRows(v, tableErasures, yield, func(e *fsmpb.Erasure) *fsmpb.Record {
+		return &fsmpb.Record{Record: &fsmpb.Record_Erasure{Erasure: e}}
 	})
 }
 

@@ -29,7 +29,7 @@ type clusterTxn struct{ *entryTxn }
 
 // keyTxn takes validator keys through their states, and assigns them to pods. It offers:
 //
-//   - Entry and exit of a key: adopt, firstDepositCheck, free, retire, retireExported,
+//   - Entry and exit of a key: adopt, firstDepositCheck, free, retire, retireExported, erase,
 //     detachRetiredKeys and refuseInUse.
 //   - Assignment: assignKeys, and the notes that say when it is due (markKeyChanged,
 //     markPoolChanged, reassignAfterCommand).

@@ -220,9 +220,9 @@ func (v *View) WatchHolders() Changes { return v.watch(tableAllocations, tableRe
 // WatchSigner watches the tables that determine which secret keys the remote signer needs.
 func (v *View) WatchSigner() Changes {
 	if hasPools(v.txn) {
-		return v.watch(tableAllocations, tableSecrets, tablePools, tablePoolPods, tableKeys)
+		return v.watch(tableAllocations, tableSecrets, tablePools, tablePoolPods, tableErasures, tableKeys)
 	}
-	return v.watch(tableAllocations, tableSecrets, tablePools, tablePoolPods)
+	return v.watch(tableAllocations, tableSecrets, tablePools, tablePoolPods, tableErasures)
 }
 
 // WatchSecrets watches the keyring and the seed.

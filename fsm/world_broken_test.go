@@ -79,6 +79,11 @@ var brokenRules = map[string]brokenRule{
 	"advice covers only its pool":     {"signing_source.go", "PoolID(k) == pool.GetId()", "pool != nil || true"},
 	"epoch 0 has watermarks":          {"signing.go", "if last < 0 &&", "if now.Slot < now.SlotsPerEpoch &&"},
 
+	"erasures carry over":             {"restore_rewind.go", "w.carryErasures(backup, old)", ""},
+	"a later import keeps its secret": {"restore_erasures.go", "importedAgain := ", "importedAgain := false && "},
+	"erased imports are named":        {"restore_blocks.go", "IsErased(saved) ||", ""},
+	"staked keys are not erased":      {"key_erase.go", "case IsErased(k), IsWithdrawn(k):", `case k.GetRetiredReason() != "":`},
+
 	"outsiders keep the record": {"signing_justified.go", ", v.OutsideSource(pubkey))", ")"},
 	"returned keys keep it too": {"signing_justified.go", " || h.GetWasOutside()", ""},
 }

@@ -16,6 +16,8 @@ type memory struct {
 	banned  bool
 	// stopped is set while deposits wait for the operator.
 	stopped bool
+	// erasedAt has the serial number of each erasure that no import has followed.
+	erasedAt map[string]uint64
 }
 
 type departure int
@@ -27,7 +29,9 @@ const (
 	gone
 )
 
-func newMemory() memory { return memory{outside: map[string]departure{}, paused: map[string]bool{}} }
+func newMemory() memory {
+	return memory{outside: map[string]departure{}, paused: map[string]bool{}, erasedAt: map[string]uint64{}}
+}
 
 func (w *world) stopOutside(key []byte) {
 	w.stop(func(c *secretCopy) bool { return c.key == string(key) && c.party == outsider })
@@ -145,6 +149,7 @@ func (w *world) importKey(key []byte) bool {
 	fresh, _ := w.try(c).Value.(Imported)
 	if fresh[0] {
 		w.reach("import")
+		delete(w.erasedAt, string(key))
 		w.outside[string(key)] = arriving
 	}
 	return fresh[0]

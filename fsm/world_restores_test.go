@@ -148,6 +148,7 @@ func (w *world) restore(b worldBackup) {
 	}
 	w.restoredNonce = w.account().GetNextNonce()
 	w.checkRestoredKeys(b, discarded)
+	w.checkErasedKeys(b, discarded)
 }
 
 func (w *world) checkRestoredKeys(b worldBackup, discarded *View) {

@@ -46,6 +46,7 @@ func TestRestoresInAnyHistory(t *testing.T) {
 	require.NotZero(t, reached[stalledVote], "a cluster that ignores confirmations would pass")
 	for _, event := range []string{
 		stalledKeystoreVote, keystoresConfirmed, poolConfirmed, outsiderConfirmed, firstSlotVote,
+		erasedAfterRestore,
 	} {
 		require.NotZero(t, reached[event], "no history has this event: %s", event)
 	}
@@ -97,7 +98,7 @@ func playIncidents(t *testing.T) map[string]int {
 	return reached
 }
 
-// incidents returns the histories of a seed. Some seeds have a second one, about the chain.
+// incidents returns the histories of a seed. Its second one is about the chain or erasures.
 func incidents(seed uint64) [][]step {
 	list := [][]step{incident(seed)}
 	switch seed % 8 {
@@ -111,6 +112,8 @@ func incidents(seed uint64) [][]step {
 		return append(list, genesisIncident(seed))
 	case 5:
 		return append(list, outsiderIncident(seed))
+	case 6, 7:
+		return append(list, erasureIncident(seed))
 	}
 	return list
 }
@@ -254,6 +257,8 @@ const (
 	stopForgotten      harm = "a stopped account pays"
 	stakeForgotten     harm = "a paid key is lost silently"
 	secretUnnamed      harm = "a secret is discarded silently"
+	erasureUndone      harm = "an erased secret is back"
+	lastCopyErased     harm = "the only copy of a secret with a stake is erased"
 	cannotReturn       harm = "an exported key cannot be imported"
 	retiredByOldExport harm = "an old export retires a key that has returned"
 	olderDisputed      harm = "a value is disputed although the backup has a later one"
@@ -291,6 +296,8 @@ var actions = map[string]func(*world){
 	"export":          (*world).export,
 	"import":          (*world).bringBack,
 	"import-new":      (*world).importNew,
+	"erase":           (*world).erase,
+	"withdraw":        (*world).withdraw,
 	"retire":          (*world).retire,
 	"confirm-stopped": (*world).confirmStopped,
 	"chain-check":     (*world).checkChain,

@@ -23,6 +23,8 @@ type users struct {
 	restarts map[string]int
 	// exportedAt has the serial number of the last export of each key.
 	exportedAt map[string]uint64
+	// withdrawn has the keys whose stake the chain has paid out.
+	withdrawn map[string]bool
 }
 
 // secretCopy is a secret key in a validator client.
@@ -45,6 +47,7 @@ func newUsers() users {
 		signed:     map[string][]*fsmpb.SigningRequest{},
 		restarts:   map[string]int{},
 		exportedAt: map[string]uint64{},
+		withdrawn:  map[string]bool{},
 	}
 }
 

@@ -66,6 +66,9 @@ func (v *viewRequest) keyRow(k *fsmpb.Key) keyRow {
 		row.Health = v.cfg.Overview.HealthOfKey(v.call.Caller, v.state, k)
 		row.MayPause = v.mayPauseKey(k)
 	}
+	if fsm.IsErased(k) {
+		row.Detail = "secret erased; " + row.Detail
+	}
 	if row.Validator != "" {
 		row.Index = strconv.FormatUint(k.GetValidatorIndex(), 10)
 	}

@@ -70,6 +70,7 @@ var mayBeEmpty = map[string]string{
 	"ExitRequest":           "capellaForkVersion submit validatorIndex",
 	"HistoryExport":         "exportId force",
 	"KeyCheck":              "pool",
+	"KeyErasure":            "openedExports",
 	"KeyExport":             "again force",
 	"KubernetesClusterSpec": "csrStatus userEndpoint",
 	"LogicalCloud":          "status",

@@ -225,6 +225,7 @@ func routeSeeds(f *testing.F) (seeds []string) {
 		"POST /v1/keys/export": `{"pubkeys":["0x` + strings.Repeat("ab", 48) +
 			`"],"exportId":"0b2f6f0e-54c1-4c63-9d5e-3f1a7c9e2b44",` +
 			`"recipient":{"kem":32,"key":"CQAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="}}`,
+		"POST /v1/keys/erase":                    `{"pubkeys":["0x` + strings.Repeat("ab", 48) + `"]}`,
 		"POST /v1/keys/missing-deposits":         `{"pubkeys":["0x` + strings.Repeat("ab", 48) + `"]}`,
 		"POST /v1/keys/export-history":           `{"pubkeys":["0x` + strings.Repeat("ab", 48) + `"]}`,
 		"POST /v1/keys/confirm-chain":            `{"all":true}`,

@@ -18,6 +18,7 @@ const maxCheckedKeys = 10_000
 
 // checkedOperations omits the stake changes, because their own preview reports their conditions.
 var checkedOperations = map[wire.KeyCheckOperation]conditions.Operation{
+	wire.KeyCheckOperationErase:  conditions.Erase,
 	wire.KeyCheckOperationExit:   conditions.Exit,
 	wire.KeyCheckOperationExport: conditions.Export,
 	wire.KeyCheckOperationImport: conditions.Import,
@@ -32,7 +33,7 @@ func (s *Service) checkKeys(c *httpserver.Call, body wire.KeyCheck) (httpserver.
 	op, known := checkedOperations[body.Operation]
 	switch {
 	case !known:
-		return httpserver.Answer{}, problem.BadField("operation", "must be exit, export, import, move or retire")
+		return httpserver.Answer{}, problem.BadField("operation", "must be erase, exit, export, import, move or retire")
 	case op != conditions.Import && (op == conditions.Move) != (body.Pool != ""):
 		return httpserver.Answer{}, problem.BadField("pool",
 			"a move needs it, an import can have it, other operations have none")

@@ -69,6 +69,9 @@ func keyOf(c *httpserver.Call, view *fsm.View, k *fsmpb.Key) wire.Key {
 		CurrentCredentials:    httpserver.Hex(view.CurrentCredentials(k)),
 	}
 	w.Reimportable = view.CanReturn(k)
+	if fsm.IsErased(k) {
+		w.ErasedAt = httpserver.Time(view.Erasure(k.GetPubkey()).GetWallMs())
+	}
 	if k.GetPaused() {
 		w.Pause = pauseOf(view.Pause(fsm.KeyTarget(k.GetPubkey())))
 	}

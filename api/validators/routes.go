@@ -92,6 +92,7 @@ func (s *Service) Routes() []httpserver.Route {
 		op(post, "/v1/keys/missing-deposits", anyPoolAdmins.WithSessions(), onLeader,
 			httpserver.WithBody(s.missingDeposits)),
 		op(post, "/v1/keys/export", admins.NoSessions(), onLeader, httpserver.WithBody(s.exportKeys)),
+		op(post, "/v1/keys/erase", admins.NoSessions(), onLeader, httpserver.WithBody(eraseKeys)),
 		op(post, "/v1/keys/import-history", changers.NoSessions(), onLeader, s.importHistory, "time"),
 		op(post, "/v1/keys/export-history", changers.WithSessions(), onLeader, httpserver.WithBody(s.exportHistory)),
 		op(post, "/v1/keys/confirm-chain", admins.NoSessions(), onLeader,

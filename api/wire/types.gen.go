@@ -397,6 +397,7 @@ func (e KeyAlgorithm) Valid() bool {
 
 // Defines values for KeyCheckOperation.
 const (
+	KeyCheckOperationErase  KeyCheckOperation = "erase"
 	KeyCheckOperationExit   KeyCheckOperation = "exit"
 	KeyCheckOperationExport KeyCheckOperation = "export"
 	KeyCheckOperationImport KeyCheckOperation = "import"
@@ -407,6 +408,8 @@ const (
 // Valid indicates whether the value is a known member of the KeyCheckOperation enum.
 func (e KeyCheckOperation) Valid() bool {
 	switch e {
+	case KeyCheckOperationErase:
+		return true
 	case KeyCheckOperationExit:
 		return true
 	case KeyCheckOperationExport:
@@ -2929,6 +2932,11 @@ type EpochSource string
 // | `unknown` | anything else |
 type EpochState string
 
+// ErasedKeys defines model for ErasedKeys.
+type ErasedKeys struct {
+	Erased []Key `json:"erased"`
+}
+
 // Event An audit record, without hash, addresses and credentials.
 type Event struct {
 	Action string    `json:"action"`
@@ -3236,6 +3244,9 @@ type Key struct {
 	// EffectiveBalanceGwei From the beacon chain, with validatorStatus.
 	EffectiveBalanceGwei int64 `json:"effectiveBalanceGwei,omitempty,omitzero"`
 
+	// ErasedAt When the secret of this imported key was erased.
+	ErasedAt time.Time `json:"erasedAt,omitempty,omitzero"`
+
 	// Exit A voluntary exit that the cluster has submitted. Absent once the validator has exited.
 	Exit KeyExit `json:"exit,omitempty,omitzero"`
 
@@ -3335,6 +3346,15 @@ type KeyDuties struct {
 
 	// Why Why a duty was missed, by what held in its slot. If that is not known, as for keystores, it is unknown for a proposal and absent for attestations. starting: the key had just left its quarantine or changed its pool. chain: the votes of all other validators are missing too. builder: a builder withheld the payload. outage: the cluster had no leader. not-signed is not-asked or refused. late: signed, but not included.
 	Why MissReason `json:"why,omitempty,omitzero"`
+}
+
+// KeyErasure defines model for KeyErasure.
+type KeyErasure struct {
+	// OpenedExports Confirms that the keystores of these exports were opened with their passwords. An exported key has its export's ID in `retiredDetail`. If no keystore of a key exists, nobody can sign for its stake again.
+	OpenedExports []string `json:"openedExports,omitempty,omitzero"`
+
+	// Pubkeys 1 to 1,000 public keys.
+	Pubkeys []string `json:"pubkeys"`
 }
 
 // KeyEvents defines model for KeyEvents.
@@ -6384,6 +6404,9 @@ type CheckKeysJSONRequestBody = KeyCheck
 
 // ConfirmChainJSONRequestBody defines body for ConfirmChain for application/json ContentType.
 type ConfirmChainJSONRequestBody = ChainConfirmation
+
+// EraseKeysJSONRequestBody defines body for EraseKeys for application/json ContentType.
+type EraseKeysJSONRequestBody = KeyErasure
 
 // ExportKeysJSONRequestBody defines body for ExportKeys for application/json ContentType.
 type ExportKeysJSONRequestBody = KeyExport

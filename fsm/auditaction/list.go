@@ -87,6 +87,7 @@ var (
 	KeyDepositFound   = declare("key.deposit-found", Plain, "Deposit found")
 	KeyDepositMissing = declare("key.deposit-missing", Plain, "Deposit missing")
 	KeyDisclose       = declare("key.disclose", Disclosure, "Keystores downloaded")
+	KeyErase          = declare("key.erase", Plain, "Secret erased")
 	KeyExit           = declare(KeyExitName, Plain, "Exit signed")
 	KeyExport         = declare("key.export", Disclosure, "Key exported")
 	KeyFree           = declare("key.free", Plain, "Key freed")

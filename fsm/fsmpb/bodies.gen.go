@@ -250,6 +250,10 @@ func (x *WaiveDeposit) asField() isCommand_Body {
 	return &Command_WaiveDeposit{WaiveDeposit: x}
 }
 
+func (x *EraseKeys) asField() isCommand_Body {
+	return &Command_EraseKeys{EraseKeys: x}
+}
+
 func (x *PlanStakeChange) asField() isCommand_Body {
 	return &Command_PlanStakeChange{PlanStakeChange: x}
 }

@@ -115,6 +115,17 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"deposit-not-planned": "no deposit is planned for key {key}",
 	"deposit-transaction-invalid": "invalid deposit transaction for key {key}: " +
 		"{bytes} bytes, hash of {hash-bytes} bytes",
+	"erasure-after-undone-import": "key {key} counts as exported only because a restore has undone its import, " +
+		"so the keystore of that export may be gone: import the key, and export it again",
+	"erasure-count-invalid": "cannot erase {keys} keys: expected 1 to {most}",
+	"erasure-during-exit": "the exit of key {key} is awaited, and the cluster may have to send it again: " +
+		"wait until the chain shows it",
+	"erasure-of-derived": "key {key} is derived from the seed, so it has no secret of its own to erase: " +
+		"only imported keys have one",
+	"erasure-of-staked": "key {key} is not exported, and is not retired with its stake withdrawn, " +
+		"so the cluster may have the only copy of its secret: export it, or exit it and wait for the withdrawal",
+	"erasure-unconfirmed": "key {key} counts as exported ({export}), but its secret may never have arrived: " +
+		"open the keystore of that export with its password, then confirm that with --keystores-opened",
 	"export-id-invalid":      "an export needs an ID of 1 to {most} bytes",
 	"feature-level-low":      "this needs feature level {needed}, the cluster has {level}: upgrade all members",
 	"fence-outdated":         "the allocation of pod {pod} has fence {current}, not {fence}",
@@ -138,6 +149,7 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"key-allocated":       "key {key} is allocated to pod {pod}: it is not in quarantine because of its import",
 	"key-count-invalid":   "cannot allocate {keys} keys: expected 1 to {most}",
 	"key-deposit-pending": "key {key} has a pending deposit, which cannot be stopped",
+	"key-erased":          "the secret of key {key} was erased: only the holder of its keystore can sign with it",
 	"key-exported": "key {key} was already exported ({export}): repeat that export with its folder, " +
 		"or use --again if its copy is destroyed",
 	"key-fence-outdated": "key {key} has fence {current}, not {fence}",

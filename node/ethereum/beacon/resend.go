@@ -39,7 +39,9 @@ func (c *Controller) resendExits(ctx context.Context, view *fsm.View) error {
 	for k, exit := range view.AwaitedExits() {
 		// The timestamp can be in the future, because it may come from another leader's clock.
 		justSent := time.Since(time.UnixMilli(exit.GetSinceWallMs())).Abs() < c.cfg.Every/2
-		if k.GetValidatorStatus() != "" && !justSent {
+		// A reorg can undo the exit of a key that was erased since. It is then reported as overdue.
+		canSign := k.GetValidatorStatus() != "" && !fsm.IsErased(k)
+		if canSign && !justSent {
 			due = append(due, k)
 		}
 	}

@@ -83,6 +83,7 @@ func (f Facts) list(report reportFunc) {
 		return
 	}
 	f.listState(report)
+	f.listSecret(report)
 	f.listPauses(report)
 	if f.Destination != "" {
 		f.listMove(report)
@@ -156,6 +157,24 @@ func (f Facts) listState(report reportFunc) {
 	}
 	if f.Phase != Ending && f.View.SubmittedExit(k.GetPubkey()) != nil {
 		report(exitSubmitted, "")
+	}
+}
+
+// listSecret reports whether the cluster has a secret of the key's own, and what still needs it.
+func (f Facts) listSecret(report reportFunc) {
+	k := f.Key
+	switch {
+	case !k.GetImported():
+		report(derived, "")
+	case fsm.IsErased(k):
+		report(erased, "")
+	case fsm.IsWithdrawn(k):
+	case f.View.AwaitsExit(k):
+		report(exitAwaited, "")
+	case k.GetRetiredReason() == fsm.RetiredExported:
+		report(copyUnconfirmed, "")
+	default:
+		report(onlyCopy, "")
 	}
 }
 

@@ -22,6 +22,9 @@ const (
 )
 
 var sentences = [conditionCount]sentence{
+	erased: {
+		code: "erased", text: "the key's secret was erased", advice: "only the holder of its keystore can sign with it",
+	},
 	exported: {
 		code: "exported", text: "the key is retired (exported)",
 		advice: "its validator may run outside the cluster, so make sure that its present operator agrees",
@@ -151,4 +154,21 @@ var sentences = [conditionCount]sentence{
 		advice: "if it must not sign, run keysteward pause with its public key",
 	},
 	entersPause: {code: "enters-pause", text: "the pause of {} covers the key after the move"},
+	derived: {
+		code: "derived", text: "the key is derived from the seed",
+		advice: "only an imported key has a secret of its own to erase",
+	},
+	onlyCopy: {
+		code: "only-copy", text: "the key is not exported, and is not retired with its stake withdrawn",
+		advice: "the cluster may have the only copy of its secret, " +
+			"so export it, or exit it and wait for the withdrawal",
+	},
+	copyUnconfirmed: {
+		code: "copy-unconfirmed", text: "the key counts as exported, but its stake is not withdrawn",
+		advice: "unless the keystore of its latest export can be opened, nobody can sign for that stake again",
+	},
+	exitAwaited: {
+		code: "exit-awaited", text: "the validator's exit is awaited, and the cluster may have to send it again",
+		advice: "wait until the chain shows it",
+	},
 }

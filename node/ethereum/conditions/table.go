@@ -3,11 +3,12 @@
 // slashed. facts.go lists the conditions of a key, table.go has the decisions, and sentences.go has
 // the messages.
 //
-// The state machine checks exports, imports, moves and retirements again, because only its checks
-// are free of races. Rules about amounts and withdrawal credentials are in package stake.
+// The state machine checks exports, imports, moves, retirements and erasures again, because only
+// its checks are free of races. Rules about amounts and withdrawal credentials are in package
+// stake.
 package conditions
 
-// Operation ends, moves or enlarges a stake, or moves a key.
+// Operation ends, moves or enlarges a stake, or moves or erases a key.
 type Operation int
 
 // These are the columns of the table.
@@ -27,6 +28,9 @@ const (
 	Import
 	Move
 	Retire
+	// Erase removes the secret of an imported key. It is forced by the confirmation that the
+	// exported keystore was opened.
+	Erase
 	operationCount
 )
 
@@ -47,7 +51,8 @@ type condition int
 
 // Findings are reported in this order, so the first refusal is the most fundamental one.
 const (
-	exported condition = iota
+	erased condition = iota
+	exported
 	foreign
 	retired
 	retiredAdopted
@@ -78,6 +83,10 @@ const (
 	podLoses
 	leavesPause
 	entersPause
+	derived
+	onlyCopy
+	copyUnconfirmed
+	exitAwaited
 	conditionCount
 )
 
@@ -90,38 +99,43 @@ const (
 )
 
 var table = [conditionCount][operationCount]Decision{
-	//                     exit  req.  top   with. comp. src.  targ. exp.  imp.  move  retire
-	exported:             {warn, warn, deny, warn, warn, warn, deny, warn, pass, pass, pass},
-	foreign:              {warn, warn, deny, warn, warn, warn, deny, deny, pass, pass, pass},
-	retired:              {pass, pass, deny, pass, pass, pass, deny, deny, pass, pass, pass},
-	retiredAdopted:       {warn, warn, pass, warn, warn, warn, pass, pass, pass, pass, pass},
-	ending:               {deny, deny, deny, deny, deny, deny, deny, warn, warn, pass, pass},
-	slashed:              {deny, deny, deny, deny, deny, deny, deny, warn, warn, pass, pass},
-	inactive:             {deny, deny, pass, deny, deny, deny, deny, pass, pass, pass, warn},
-	exitRequested:        {warn, deny, warn, deny, deny, deny, deny, warn, warn, warn, warn},
-	recent:               {deny, deny, pass, deny, pass, deny, pass, pass, pass, pass, pass},
-	withdrawing:          {deny, deny, pass, pass, pass, deny, pass, pass, pass, pass, pass},
-	active:               {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, warn},
-	exitSubmitted:        {warn, warn, warn, warn, warn, warn, warn, warn, warn, warn, warn},
-	incoming:             {warn, warn, pass, pass, pass, warn, pass, pass, pass, pass, pass},
-	incomingUnknown:      {warn, warn, warn, pass, pass, warn, warn, pass, pass, pass, pass},
-	withdrawalsUnknown:   {warn, warn, pass, warn, pass, warn, pass, pass, pass, pass, pass},
-	offered:              {pass, pass, pass, pass, pass, pass, pass, deny, pass, pass, warn},
-	depositing:           {pass, pass, pass, pass, pass, pass, pass, deny, pass, deny, flag},
-	imported:             {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, flag},
-	inKeystore:           {pass, pass, pass, pass, pass, pass, pass, deny, pass, deny, flag},
-	withSigner:           {pass, pass, pass, pass, pass, pass, pass, flag, pass, pass, flag},
-	shared:               {pass, pass, pass, pass, pass, pass, pass, flag, pass, warn, flag},
-	quarantined:          {pass, pass, pass, pass, pass, pass, pass, warn, pass, pass, flag},
-	runsElsewhere:        {pass, pass, warn, pass, pass, warn, warn, warn, warn, pass, warn},
-	inFormerPod:          {pass, pass, warn, pass, pass, warn, warn, deny, warn, pass, warn},
-	blockedByRestore:     {warn, warn, warn, warn, warn, warn, warn, warn, warn, pass, pass},
-	paused:               {pass, pass, warn, pass, pass, pass, warn, warn, warn, pass, pass},
-	podFollows:           {pass, pass, pass, pass, pass, pass, pass, pass, pass, warn, pass},
-	podFollowsIntoShared: {pass, pass, pass, pass, pass, pass, pass, pass, pass, warn, pass},
-	podLoses:             {pass, pass, pass, pass, pass, pass, pass, pass, pass, warn, pass},
-	leavesPause:          {pass, pass, pass, pass, pass, pass, pass, pass, pass, warn, pass},
-	entersPause:          {pass, pass, pass, pass, pass, pass, pass, pass, pass, warn, pass},
+	//                     exit  req.  top   with. comp. src.  targ. exp.  imp.  move  ret.  erase
+	erased:               {deny, pass, pass, pass, pass, pass, pass, deny, pass, pass, pass, pass},
+	exported:             {warn, warn, deny, warn, warn, warn, deny, warn, pass, pass, pass, pass},
+	foreign:              {warn, warn, deny, warn, warn, warn, deny, deny, pass, pass, pass, pass},
+	retired:              {pass, pass, deny, pass, pass, pass, deny, deny, pass, pass, pass, pass},
+	retiredAdopted:       {warn, warn, pass, warn, warn, warn, pass, pass, pass, pass, pass, pass},
+	ending:               {deny, deny, deny, deny, deny, deny, deny, warn, warn, pass, pass, pass},
+	slashed:              {deny, deny, deny, deny, deny, deny, deny, warn, warn, pass, pass, pass},
+	inactive:             {deny, deny, pass, deny, deny, deny, deny, pass, pass, pass, warn, pass},
+	exitRequested:        {warn, deny, warn, deny, deny, deny, deny, warn, warn, warn, warn, pass},
+	recent:               {deny, deny, pass, deny, pass, deny, pass, pass, pass, pass, pass, pass},
+	withdrawing:          {deny, deny, pass, pass, pass, deny, pass, pass, pass, pass, pass, pass},
+	active:               {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, warn, pass},
+	exitSubmitted:        {warn, warn, warn, warn, warn, warn, warn, warn, warn, warn, warn, pass},
+	incoming:             {warn, warn, pass, pass, pass, warn, pass, pass, pass, pass, pass, pass},
+	incomingUnknown:      {warn, warn, warn, pass, pass, warn, warn, pass, pass, pass, pass, pass},
+	withdrawalsUnknown:   {warn, warn, pass, warn, pass, warn, pass, pass, pass, pass, pass, pass},
+	offered:              {pass, pass, pass, pass, pass, pass, pass, deny, pass, pass, warn, pass},
+	depositing:           {pass, pass, pass, pass, pass, pass, pass, deny, pass, deny, flag, pass},
+	imported:             {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, flag, pass},
+	inKeystore:           {pass, pass, pass, pass, pass, pass, pass, deny, pass, deny, flag, pass},
+	withSigner:           {pass, pass, pass, pass, pass, pass, pass, flag, pass, pass, flag, pass},
+	shared:               {pass, pass, pass, pass, pass, pass, pass, flag, pass, warn, flag, pass},
+	quarantined:          {pass, pass, pass, pass, pass, pass, pass, warn, pass, pass, flag, pass},
+	runsElsewhere:        {pass, pass, warn, pass, pass, warn, warn, warn, warn, pass, warn, pass},
+	inFormerPod:          {pass, pass, warn, pass, pass, warn, warn, deny, warn, pass, warn, pass},
+	blockedByRestore:     {warn, warn, warn, warn, warn, warn, warn, warn, warn, pass, pass, pass},
+	paused:               {pass, pass, warn, pass, pass, pass, warn, warn, warn, pass, pass, pass},
+	podFollows:           {pass, pass, pass, pass, pass, pass, pass, pass, pass, warn, pass, pass},
+	podFollowsIntoShared: {pass, pass, pass, pass, pass, pass, pass, pass, pass, warn, pass, pass},
+	podLoses:             {pass, pass, pass, pass, pass, pass, pass, pass, pass, warn, pass, pass},
+	leavesPause:          {pass, pass, pass, pass, pass, pass, pass, pass, pass, warn, pass, pass},
+	entersPause:          {pass, pass, pass, pass, pass, pass, pass, pass, pass, warn, pass, pass},
+	derived:              {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, deny},
+	onlyCopy:             {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, deny},
+	copyUnconfirmed:      {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, flag},
+	exitAwaited:          {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, deny},
 }
 
 // NeedsIncoming reports whether the operation depends on the beacon chain's queues of deposits and

@@ -108,6 +108,24 @@ func (c *secretCache) load(ctx context.Context, view *fsm.View, pubkey validator
 	return nil
 }
 
+// forgetErased overwrites the secrets of erased keys. Their places in memory are not used again.
+func (c *secretCache) forgetErased(view *fsm.View) {
+	for erasure := range view.Erasures() {
+		if pubkey := validator.PublicKey(erasure.GetPubkey()); c.has(pubkey) {
+			c.forget(pubkey)
+		}
+	}
+}
+
+func (c *secretCache) forget(pubkey validator.PublicKey) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if place, known := c.positions[pubkey]; known {
+		clear(c.memory.at(place))
+		delete(c.positions, pubkey)
+	}
+}
+
 func (c *secretCache) clear() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -154,11 +172,12 @@ const preloadEvery = 200 * time.Millisecond
 
 // preloadSecrets runs in the background until the context ends. It loads the secrets of all keys
 // that pods use through the signer. A request does not wait for preloadSecrets: it loads a missing
-// secret itself.
+// secret itself. It also drops the secrets of erased keys.
 func (s *Signer) preloadSecrets(ctx context.Context) {
 	for {
 		view := s.node.View()
 		pause := max(preloadEvery, s.shares.Update())
+		s.secrets.forgetErased(view)
 		if _, sealed := s.secrets.keys.Sealed(); !sealed {
 			s.loadAll(ctx, view)
 		}

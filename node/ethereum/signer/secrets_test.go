@@ -34,13 +34,18 @@ func (*numberedKeys) Sealed() (string, bool) { return "", false }
 // viewOf is a state with keys of these public keys, from index 0.
 func viewOf(t *testing.T, pubkeys ...[]byte) *fsm.View {
 	t.Helper()
+	return viewAfter(t, fsmpb.NewCommand(&fsmpb.GenerateKeys{Pubkeys: pubkeys}))
+}
+
+// viewAfter is a state with a seed, after these commands.
+func viewAfter(t *testing.T, commands ...*fsmpb.Command) *fsm.View {
+	t.Helper()
 	m := fsm.New()
-	for i, c := range []*fsmpb.Command{
+	for i, c := range append([]*fsmpb.Command{
 		fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: "n", NewClusterId: "c"}),
 		fsmpb.NewCommand(&fsmpb.InstallKeyring{Sealed: []byte("k")}),
 		fsmpb.NewCommand(&fsmpb.InstallSeed{Sealed: []byte{0, 0, 0, 1, 1}, Fingerprint: "f"}),
-		fsmpb.NewCommand(&fsmpb.GenerateKeys{Pubkeys: pubkeys}),
-	} {
+	}, commands...) {
 		c.Version = fsm.CommandVersion
 		c.Session = 1
 		entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{c}})
@@ -95,4 +100,33 @@ func TestSecretMustMatchItsKey(t *testing.T) {
 	keys.failure = errors.New("no seed")
 	_, err = s.sign(t.Context(), view, validator.PublicKey(other), [32]byte{})
 	require.ErrorContains(t, err, "no seed")
+}
+
+func TestErasedSecretLeavesTheMemory(t *testing.T) {
+	t.Parallel()
+	erased := validator.PublicKey{1}
+	kept := validator.PublicKey{2}
+	sealed := []byte{0, 0, 0, 1, 1}
+	commands := []*fsmpb.Command{
+		fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}),
+		fsmpb.NewCommand(&fsmpb.ImportKeys{
+			Keys: []*fsmpb.ImportedKey{{Pubkey: erased[:], Sealed: sealed}, {Pubkey: kept[:], Sealed: sealed}},
+		}),
+		fsmpb.NewCommand(&fsmpb.ObserveValidators{
+			Validators: []*fsmpb.Validator{{Pubkey: erased[:], Status: "withdrawal_done"}},
+		}),
+		fsmpb.NewCommand(&fsmpb.RetireKeys{Pubkeys: [][]byte{erased[:]}, Reason: fsm.RetiredWithdrawn}),
+	}
+	s := newSecretCache(&numberedKeys{})
+	defer s.clear()
+	before := viewAfter(t, commands...)
+	require.NoError(t, s.load(t.Context(), before, erased))
+	require.NoError(t, s.load(t.Context(), before, kept))
+	memory := s.memory.at(s.positions[erased])
+
+	erase := fsmpb.NewCommand(&fsmpb.EraseKeys{Pubkeys: [][]byte{erased[:]}})
+	s.forgetErased(viewAfter(t, append(commands, erase)...))
+	require.Equal(t, make([]byte, secretLength), memory)
+	require.False(t, s.has(erased))
+	require.NotNil(t, s.stored(kept))
 }

@@ -39,7 +39,8 @@ Either all keys are exported or none. If the command is interrupted, repeat it w
 folder. Another folder needs --again: a key that signs in two places is slashed.
 
 Make a backup afterwards: older ones do not know that the keys have left. To bring a key
-back, use keysteward keys import.
+back, use keysteward keys import. The cluster keeps the secret of an imported key until you
+run keysteward keys erase.
 
 `
 

@@ -34,7 +34,7 @@ func KeysCommand(a *kit.App) *cobra.Command {
 	return kit.Group("keys", "Manage validator keys",
 		list.credentials.addTo(listCommand),
 		takeKeys(a, show.Command(a, "show PUBLICKEY", showSummary, nil, show.key), shownKey),
-		importCommand(a), exportKeysCommand(a), confirmStoppedCommand(a), retireCommand(a),
+		importCommand(a), exportKeysCommand(a), eraseCommand(a), confirmStoppedCommand(a), retireCommand(a),
 		exitValidatorCommand(a), checkKeysCommand(),
 		historyCommand(a), generateCommand(a), registerCommand(a), moveCommand(a))
 }
@@ -111,6 +111,9 @@ func (l *describeCommand) key(ctx context.Context, cmd *cobra.Command, c *client
 		}
 		if key.RetiredReason != "" {
 			g.Row("retired", retirementText(key.RetiredReason, key.RetiredDetail))
+		}
+		if !key.ErasedAt.IsZero() {
+			g.Row("secret", "erased "+minuteText(key.ErasedAt))
 		}
 		if key.ValidatorIndex != nil {
 			g.Row("validator", fmt.Sprintf("%s, index %d on the beacon chain (index:%[2]d)",
@@ -247,6 +250,8 @@ func foundDepositRows(g *kit.Grid, key wire.Key) {
 // stateOf returns the key's state, and its origin unless it was generated from the seed.
 func stateOf(key wire.Key) string {
 	switch {
+	case !key.ErasedAt.IsZero():
+		return string(key.State) + " (imported, erased)"
 	case key.NoDeposit:
 		return string(key.State) + " (imported, no deposit)"
 	case key.Imported, key.Returned:

@@ -1,0 +1,66 @@
+package fsm
+
+import (
+	"github.com/keysteward/keysteward/fsm/auditaction"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// carryErasures keeps the keys that the discarded state had erased retired and without a secret.
+// The exception is a key that the backup has imported again after its erasure.
+//
+// It is only for a backup of the same cluster. In another cluster's backup, the secret may be the
+// one with which the key's owner has moved there.
+func (w restoreTxn) carryErasures(backup *View, old *entryTxn) {
+	retired := newRetirement()
+	for erasure := range old.view().Erasures() {
+		pubkey := erasure.GetPubkey()
+		saved := backup.Key(pubkey)
+		importedAgain := saved.GetReturned() && saved.GetFence() > erasure.GetFence()
+		known := backup.Erasure(pubkey) != nil && backup.Erasure(pubkey).GetFence() >= erasure.GetFence()
+		derived := w.key(pubkey) != nil && !w.key(pubkey).GetImported()
+		if importedAgain || known || derived {
+			continue
+		}
+		was := old.key(pubkey)
+		if w.key(pubkey) == nil {
+			w.addErasedKey(was, old)
+		}
+		w.retireLike(retired, was)
+		w.keys().erase(w.key(pubkey), erasure)
+		w.record(auditaction.KeyErase, hexName(pubkey), "it was erased before the restore")
+		// The erasure shows that the backup's exit was no longer awaited.
+		if exit := w.view().SubmittedExit(pubkey); exit != nil {
+			mustDelete(w.txn, tableSubmittedExits, exit)
+		}
+	}
+	w.keys().detachRetiredKeys(retired)
+}
+
+// addErasedKey adds a key that the backup lacks, so that a further restore still finds its erasure.
+// The key counts in the same pools as before, which therefore pay for no key in its place.
+func (w restoreTxn) addErasedKey(was *fsmpb.Key, old *entryTxn) {
+	k := copyKey(was)
+	k.Ordinal = w.nextOrdinal()
+	pool, _ := w.samePool(old, PoolID(was))
+	k.Origin = pool << termsBits
+	w.putKey(k)
+	for _, former := range old.pools().poolsThatCount(was) {
+		id, _ := w.samePool(old, former)
+		if p := poolByID(w.txn, id); p != nil {
+			p = copyPool(p)
+			p.Counted++
+			mustInsert(w.txn, tablePools, p)
+		}
+	}
+}
+
+// retireLike retires a key for the reason that it had in the discarded state, even if the backup
+// has another. The reason decides whether an import can bring the key back.
+func (w restoreTxn) retireLike(retired *retirement, was *fsmpb.Key) {
+	w.keys().retire(retired, w.key(was.GetPubkey()), was.GetRetiredReason(), was.GetRetiredDetail())
+	k := copyKey(w.key(was.GetPubkey()))
+	k.RetiredReason = was.GetRetiredReason()
+	k.RetiredDetail = was.GetRetiredDetail()
+	k.FreeAtMs = 0
+	w.putKey(k)
+}
