@@ -2,6 +2,7 @@ package events
 
 import (
 	"cmp"
+	"encoding/hex"
 	"fmt"
 	"strconv"
 	"strings"
@@ -86,7 +87,9 @@ func poolSentences(p audit.Pool) string {
 	owner := formatAddress(p.Credentials)
 	recipient := formatAddress(p.FeeRecipient)
 	addIf(owner != "", "Stakes return to %s.", owner)
+	addIf(p.FormerWithdrawal != "", "The withdrawal address was %s.", formatFormer(p.FormerWithdrawal))
 	addIf(recipient != "", "Fees go to %s.", recipient)
+	addIf(p.FormerFeeRecipient != "", "The fee recipient was %s.", formatFormer(p.FormerFeeRecipient))
 	addIf(p.GasLimit > 0, "The gas limit is %d.", p.GasLimit)
 	addIf(p.MaxKeys > 0, "The limit of keys is %d.", p.MaxKeys)
 	//nolint:gosec // at most fsm.MaxCopies
@@ -110,6 +113,12 @@ func formatAddress(bytes []byte) string {
 		return ""
 	}
 	return validator.FormatAddress([length]byte(bytes[len(bytes)-length:]))
+}
+
+// formatFormer formats a result of [audit.Address].
+func formatFormer(stored string) string {
+	address, _ := hex.DecodeString(strings.TrimPrefix(stored, "0x"))
+	return cmp.Or(formatAddress(address), "not set")
 }
 
 func formatETH(gwei uint64) string { return strconv.FormatFloat(float64(gwei)/1e9, 'f', -1, 64) }

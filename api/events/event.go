@@ -7,7 +7,6 @@ package events
 
 import (
 	"cmp"
-	"encoding/hex"
 	"slices"
 	"strings"
 
@@ -29,7 +28,7 @@ const (
 	adminsOnly       audience = iota
 	unlimitedCallers          // Only callers with access to the whole cluster see the event.
 	podViewers                // The object is a pod. Callers that see the pod see the event.
-	// The object is a key. Callers that currently have access to the key see the event.
+	// The object is a key. [seesKeyEvent] says who sees the event.
 	keyViewers
 	// The object is a pool. Callers with access to the pool see the event.
 	poolViewers
@@ -77,7 +76,7 @@ func topicOf(a *fsmpb.Audit) (wire.Area, audience) {
 	switch action {
 	case auditaction.KeyDisclose, auditaction.PoolPod, auditaction.PoolLeave:
 		return wire.AreaKeys, podViewers
-	case auditaction.AllocationDrop: // Limited callers see no events of retired keys.
+	case auditaction.AllocationDrop: // Its keys are retired, and no longer those of the pod.
 		return wire.AreaKeys, unlimitedCallers
 	case auditaction.KeysOffer:
 		return wire.AreaKeys, poolViewers
@@ -101,9 +100,7 @@ func callerSees(view *fsm.View, c *access.Caller, a *fsmpb.Audit) bool {
 	case projectViewers:
 		return c.SeesProject(first)
 	case keyViewers:
-		pubkey, _ := hex.DecodeString(strings.TrimPrefix(first, "0x"))
-		k := view.Key(pubkey)
-		return k != nil && k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED && c.SeesKey(k)
+		return seesKeyEvent(view, c, a)
 	default:
 		return who == allCallers
 	}
@@ -149,27 +146,33 @@ func refusalOf(a *fsmpb.Audit) string {
 	return ""
 }
 
-// authorOf returns the name of the record's caller. If the leader acted on its own, the record can
-// lack a name, and holds the leader's node ID in place of the caller's address.
-func authorOf(view *fsm.View, a *fsmpb.Audit) string {
-	if name := a.GetCaller().GetName(); name != "" {
-		return name
-	}
-	return strings.TrimSpace("leader " + view.Member(a.GetCaller().GetRemote()).GetName())
+// reader turns the records of one state into events for one caller.
+type reader struct {
+	view    *fsm.View
+	caller  *access.Caller
+	history string
+	authors authors
 }
 
-func eventOf(view *fsm.View, history string, a *fsmpb.Audit, hideDetail bool) wire.Event {
+func newReader(view *fsm.View, caller *access.Caller) *reader {
+	return &reader{view: view, caller: caller, history: headOf(view).history, authors: authors{view: view}}
+}
+
+func (rd *reader) eventOf(r record) wire.Event {
+	a := r.Audit
 	area, _ := topicOf(a)
 	e := wire.Event{
-		ID: position{history, a.GetSeq()}.String(), Seq: httpserver.Int(a.GetSeq()), At: httpserver.Time(a.GetWallMs()),
-		Area: area, Action: a.GetAction(), Title: titleOf(a), Object: a.GetObject(), Refused: refusalOf(a),
+		ID: position{rd.history, a.GetSeq()}.String(), Seq: httpserver.Int(a.GetSeq()),
+		At: httpserver.Time(a.GetWallMs()), Area: area, Action: a.GetAction(), Title: titleOf(a),
+		Object: a.GetObject(), Refused: refusalOf(a),
 	}
-	if !hideDetail {
-		e.By = authorOf(view, a)
+	if r.detailHidden {
+		e.Detail = ownPartOf(rd.caller, a)
+	} else {
+		e.By = rd.authors.of(a)
 		e.Detail = detailOf(a)
 	}
-	r := record{a, hideDetail}
-	e.Summary = r.summary(view)
+	e.Summary = r.summary(rd.view)
 	e.Note = r.extraDetail(e.Detail)
 	return e
 }

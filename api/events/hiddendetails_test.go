@@ -33,17 +33,17 @@ func importByKim(hidden bool) record {
 
 func TestSearchMatchesNoHiddenDetailOrAuthor(t *testing.T) {
 	t.Parallel()
-	view := fsmtest.New("c").View()
+	rd := newReader(fsmtest.New("c").View(), &access.Caller{})
 	for _, search := range []string{"lido", "kim"} {
-		require.True(t, importByKim(false).mentions(view, search), search)
-		require.False(t, importByKim(true).mentions(view, search), search)
+		require.True(t, importByKim(false).mentions(rd, search), search)
+		require.False(t, importByKim(true).mentions(rd, search), search)
 	}
 }
 
 func TestRowSaysNothingAboutHiddenAuthors(t *testing.T) {
 	t.Parallel()
-	view := fsmtest.New("c").View()
+	rd := newReader(fsmtest.New("c").View(), &access.Caller{})
 	row := &rowBuilder{objects: map[string]bool{}}
-	row.add(view, "", importByKim(true))
+	row.add(rd, importByKim(true))
 	require.Empty(t, row.finish().By)
 }

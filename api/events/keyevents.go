@@ -3,6 +3,7 @@ package events
 import (
 	"fmt"
 
+	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
@@ -49,9 +50,9 @@ func OfKey(view *fsm.View, k *fsmpb.Key) wire.KeyEvents {
 		answer.Notes = append(answer.Notes,
 			fmt.Sprintf("This list omits %s: see keysteward audit list --key.", format.Plural(excess, "older event")))
 	}
-	history := headOf(view).history
+	rd := newReader(view, &access.Caller{})
 	for _, group := range groups {
-		e := eventOf(view, history, group[0], false)
+		e := rd.eventOf(record{Audit: group[0]})
 		if restore, ok := audit.ParseRestore(group[0].GetDetail()); ok && e.Action == audit.ActionRestore {
 			e.Title = "Gap: backup restored"
 			e.Summary = e.Title
@@ -71,10 +72,9 @@ func OfKey(view *fsm.View, k *fsmpb.Key) wire.KeyEvents {
 // groupRepeats groups consecutive records with the same content, such as the downloads of a pod
 // that keeps restarting.
 func groupRepeats(records []*fsmpb.Audit) (groups [][]*fsmpb.Audit) {
-	content := func(a *fsmpb.Audit) [5]string {
-		return [...]string{
-			a.GetAction(), a.GetObject(), a.GetDetail(), a.GetCaller().GetName(), a.GetCaller().GetRemote(),
-		}
+	content := func(a *fsmpb.Audit) [6]string {
+		c := a.GetCaller()
+		return [...]string{a.GetAction(), a.GetObject(), a.GetDetail(), c.GetName(), c.GetCredential(), c.GetRemote()}
 	}
 	start := 0
 	for i, a := range records {

@@ -32,19 +32,20 @@ type Filter struct {
 // List returns the events that the caller can see, newest first. nextBefore is the Filter.Before
 // for the next page, or 0 on the last page.
 func List(view *fsm.View, caller access.Caller, f Filter) (list []wire.Event, nextBefore uint64) {
-	history := headOf(view).history
-	for r := range selectRecords(view, caller, f) {
+	rd := newReader(view, &caller)
+	for r := range rd.selectRecords(f) {
 		if len(list) == cmp.Or(f.Limit, defaultLimit) {
 			return list, r.GetSeq() + 1
 		}
-		list = append(list, eventOf(view, history, r.Audit, r.detailHidden))
+		list = append(list, rd.eventOf(r))
 	}
 	return list, 0
 }
 
 // selectRecords iterates over the records that pass the filter and that the caller can see, newest
 // first.
-func selectRecords(view *fsm.View, caller access.Caller, f Filter) iter.Seq[record] {
+func (rd *reader) selectRecords(f Filter) iter.Seq[record] {
+	view := rd.view
 	end := headOf(view).seq + 1
 	search := strings.ToLower(f.Search)
 	return func(yield func(record) bool) {
@@ -52,8 +53,8 @@ func selectRecords(view *fsm.View, caller access.Caller, f Filter) iter.Seq[reco
 			if area, _ := topicOf(a); (f.Area != "" && area != f.Area) || !f.hasPodOf(a) {
 				continue
 			}
-			r := record{a, hidesDetail(&caller, a)}
-			if r.mentions(view, search) && callerSees(view, &caller, a) && !yield(r) {
+			r := record{a, hidesDetail(rd.caller, a)}
+			if r.mentions(rd, search) && callerSees(view, rd.caller, a) && !yield(r) {
 				return
 			}
 		}
@@ -83,16 +84,16 @@ func podOf(a *fsmpb.Audit) string {
 	return ""
 }
 
-func (r record) mentions(view *fsm.View, lowerCase string) bool {
+func (r record) mentions(rd *reader, lowerCase string) bool {
 	if lowerCase == "" || anyContains(lowerCase, r.GetAction(), r.GetObject(), titleOf(r.Audit)) {
 		return true
 	}
-	if !r.detailHidden && anyContains(lowerCase, searchedDetail(r.Audit), authorOf(view, r.Audit)) {
+	if !r.detailHidden && anyContains(lowerCase, searchedDetail(r.Audit), rd.authors.of(r.Audit)) {
 		return true
 	}
 	// Every key in a summary also occurs in its record. A search for a key, which is frequent, can
 	// therefore skip building the summary.
-	return !strings.HasPrefix(lowerCase, "0x") && anyContains(lowerCase, r.summary(view))
+	return !strings.HasPrefix(lowerCase, "0x") && anyContains(lowerCase, r.summary(rd.view))
 }
 
 // newestFirst iterates backward over the records. It reads them in blocks, because the state can

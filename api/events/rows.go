@@ -36,9 +36,9 @@ type Row struct {
 // Story is [List] with neighboring events of one kind folded into one row. Filter.Limit counts
 // rows, and a page never ends within a row.
 func Story(view *fsm.View, caller access.Caller, f Filter) (rows []Row, nextBefore uint64) {
-	history := headOf(view).history
+	rd := newReader(view, &caller)
 	var current *rowBuilder
-	for r := range selectRecords(view, caller, f) {
+	for r := range rd.selectRecords(f) {
 		kind := r.kind()
 		if current != nil && current.kind != kind {
 			rows = append(rows, current.finish())
@@ -50,7 +50,7 @@ func Story(view *fsm.View, caller access.Caller, f Filter) (rows []Row, nextBefo
 		if current == nil {
 			current = &rowBuilder{kind: kind, steps: map[auditaction.Action]int{}, objects: map[string]bool{}}
 		}
-		current.add(view, history, r)
+		current.add(rd, r)
 	}
 	if current != nil {
 		rows = append(rows, current.finish())
@@ -119,14 +119,14 @@ type rowBuilder struct {
 	objects map[string]bool
 }
 
-func (b *rowBuilder) add(view *fsm.View, history string, r record) {
+func (b *rowBuilder) add(rd *reader, r record) {
 	b.row.Count++
 	b.row.First = r.GetSeq()
 	if len(b.row.Events) < maxRowEvents {
-		b.row.Events = append(b.row.Events, eventOf(view, history, r.Audit, r.detailHidden))
+		b.row.Events = append(b.row.Events, rd.eventOf(r))
 	}
 	b.row.By = cmp.Or(b.row.By, b.row.Events[0].By)
-	if !r.detailHidden && authorOf(view, r.Audit) != b.row.By {
+	if !r.detailHidden && rd.authors.of(r.Audit) != b.row.By {
 		b.row.By = "several"
 	}
 	if b.kind == depositRowKind {

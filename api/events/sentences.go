@@ -66,6 +66,7 @@ var sentences = map[auditaction.Action]string{
 	auditaction.KeysOffer:       "Pool {object} offered {keys} for deposits",
 	auditaction.KeyActive:       "Key {object} was active on the chain after it was confirmed as stopped",
 	auditaction.KeyAdopt:        "Key {object} was adopted",
+	auditaction.KeyCredentials:  "Key {object} got a withdrawal address on the chain",
 	auditaction.KeyDepositFound: "A deposit for key {object} was found on the chain",
 	auditaction.KeyExit:         "An exit was signed for key {object}",
 	auditaction.KeyExport:       "Key {object} was exported",
@@ -85,6 +86,7 @@ var sentences = map[auditaction.Action]string{
 
 	auditaction.PoolPut:      "The settings of pool {object} were applied",
 	auditaction.PoolBuilders: "The builders of pool {object} changed",
+	auditaction.PoolRevert:   "A restore changed the addresses of pool {object}",
 	auditaction.PoolLeave:    "{object} left {pool}",
 	auditaction.PoolPod:      "The state of {object} in {pool} changed",
 

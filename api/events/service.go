@@ -12,7 +12,6 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/problem"
-	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -100,12 +99,13 @@ func startPosition(c *httpserver.Call) (position, error) {
 	return headOf(c.View), nil
 }
 
-func (s *Service) changeFrame(view *fsm.View, history string, a *fsmpb.Audit, hideDetail bool) []byte {
+func (s *Service) changeFrame(rd *reader, a *fsmpb.Audit) []byte {
+	hideDetail := hidesDetail(rd.caller, a)
 	slot := &s.recent[a.GetSeq()%uint64(len(s.recent))]
 	if e := slot.Load(); !hideDetail && e != nil && e.record == a {
 		return e.frame
 	}
-	f := encodeFrame("change", position{history, a.GetSeq()}, eventOf(view, history, a, hideDetail))
+	f := encodeFrame("change", position{rd.history, a.GetSeq()}, rd.eventOf(record{a, hideDetail}))
 	if !hideDetail {
 		slot.Store(&encodedEvent{a, f})
 	}

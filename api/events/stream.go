@@ -90,14 +90,14 @@ func (s *stream) addChanges(view *fsm.View) (complete bool) {
 		s.position = head
 		s.pending = append(s.pending, encodeFrame("reset", s.position, struct{}{})...)
 	}
-	caller := &s.call.Caller
+	rd := newReader(view, &s.call.Caller)
 	for a := range view.Audit(s.position.seq + 1) {
 		if len(s.pending) >= writeBytes {
 			return false
 		}
 		s.position.seq = a.GetSeq()
-		if callerSees(view, caller, a) {
-			s.pending = append(s.pending, s.service.changeFrame(view, head.history, a, hidesDetail(caller, a))...)
+		if callerSees(view, rd.caller, a) {
+			s.pending = append(s.pending, s.service.changeFrame(rd, a)...)
 		}
 	}
 	return true

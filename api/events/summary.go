@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -116,6 +117,9 @@ func (r record) extraDetail(detail string) string {
 		return ""
 	case auditaction.MemberSet:
 		address, _, _ := strings.Cut(detail, " ")
+		if _, former, changed := strings.Cut(detail, audit.FormerWithdrawal); changed {
+			return address + "; withdrawal " + audit.WithdrawalOf(detail) + ", was " + former
+		}
 		return address
 	case auditaction.SeedInstall:
 		return "fingerprint " + detail

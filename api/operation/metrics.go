@@ -1,12 +1,15 @@
 package operation
 
 import (
+	"slices"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/gauge"
 )
 
@@ -28,6 +31,8 @@ var (
 		"1 while a restored backup is not confirmed: keys stay with their holders and no deposits are made.")
 	descRestoreMissing = gauge.Desc("restore_missing",
 		"Checks that must end before a restore can be confirmed, by kind.", "code")
+	descGrave = gauge.Desc("grave_changes_total",
+		"Changes of addresses, moved and exported keys, new admin tokens and restores, in the whole cluster.", "kind")
 	descBuild = gauge.Desc("build_info", "1, with the program version as a label.", "version")
 )
 
@@ -42,7 +47,7 @@ type nodeCollector struct {
 func (*nodeCollector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		descTime, descSealed, descDataKey, descOutdated, descLeader, descApplied, descTolerance,
-		descAudit, descAuditKept,
+		descAudit, descAuditKept, descGrave,
 		descTokens, descFeatures, descReady, descRestore, descRestoreMissing, descBuild,
 	} {
 		ch <- d
@@ -53,6 +58,7 @@ func (*nodeCollector) Describe(ch chan<- *prometheus.Desc) {
 func (c *nodeCollector) Collect(ch chan<- prometheus.Metric) {
 	send := gauge.To(ch)
 	status := c.node.Status()
+	checks := c.node.Checks() // They must be read before the state.
 	view := c.node.View()
 	m := view.Meta()
 	collectRestore(view, send)
@@ -73,10 +79,23 @@ func (c *nodeCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 	send(descTokens, float64(tokens))
 	send(descFeatures, float64(m.GetFeatureLevel()))
-	for _, check := range c.node.Checks() {
+	for _, check := range checks {
 		send(descReady, gauge.OneIf(check.OK), check.Name)
 	}
 	send(descBuild, 1, c.version)
+	collectGraveChanges(view, checks, ch)
+}
+
+// collectGraveChanges exports nothing while the node replays its log. The counts would fall and
+// rise again, which Prometheus takes for new changes.
+func collectGraveChanges(view *fsm.View, checks []node.Check, ch chan<- prometheus.Metric) {
+	isBehind := func(c node.Check) bool { return c.Name == "caught-up" && !c.OK }
+	if slices.ContainsFunc(checks, isBehind) {
+		return
+	}
+	for kind, n := range view.GraveChanges() {
+		ch <- prometheus.MustNewConstMetric(descGrave, prometheus.CounterValue, float64(n), kind)
+	}
 }
 
 func collectRestore(view *fsm.View, send gauge.Tell) {

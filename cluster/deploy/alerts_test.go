@@ -241,6 +241,37 @@ func TestAlertsFireInPrometheus(t *testing.T) {
 	requireAlertCases(t, scenes)
 }
 
+func TestGraveChangeFiresItsAlert(t *testing.T) {
+	t.Parallel()
+	const alert = "KeystewardGraveChange"
+	// Each list of values belongs to another node, and has two samples for each minute.
+	counts := func(name string, values ...string) *alertCase {
+		s := newAlertCase(name)
+		for i, v := range values {
+			s.with("keysteward_grave_changes_total", fmt.Sprint("n", i), `kind="restore"`, v)
+		}
+		return s
+	}
+	silent := func(s *alertCase) *alertCase {
+		s.Checks = append(s.Checks, alertCaseCheck{Expr: "count_over_time(ALERTS[1h])", At: "60m"})
+		return s
+	}
+	requireAlertCases(t, []*alertCase{
+		counts("the first change", "0x60 1x60", "0x61 1x59").fires("29m", "alertname", "").
+			fires("31m", "alertname", alert).fires("40m", "severity", "info").fires("50m", "alertname", ""),
+		counts("a change soon after the first scrape", "0 1x60").fires("1m", "alertname", alert),
+		counts("a change while nothing is scraped", "2x20 stale _x80 3x60").
+			fires("52m", "alertname", alert).fires("75m", "alertname", ""),
+		counts("a change with which the pod is replaced", "2x60 stale", "_x64 3x60").fires("34m", "alertname", alert),
+		counts("a change in a rebuilt cluster", "5x20 stale", "_x60 0x40 1x40").fires("52m", "alertname", alert),
+		counts("a lagging node repeats nothing", "0x10 1x110", "0x90 1x30").fires("47m", "alertname", ""),
+		silent(counts("Prometheus is new", "7x120")),
+		silent(counts("all nodes restart", "7x40 stale _x4 7x80", "7x40 stale _x8 7x80")),
+		silent(counts("a member is added", "7x120", "_x40 7x80")),
+		silent(counts("only a lagging node answers", "7x40 stale _x4 7x80", "6x120")),
+	})
+}
+
 // requireAlertCases has promtool evaluate the chart's rules.
 func requireAlertCases(t *testing.T, scenes []*alertCase) {
 	t.Helper()

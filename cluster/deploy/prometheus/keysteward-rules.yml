@@ -343,6 +343,20 @@ groups:
         expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"token-expired"})
           > 0
         keep_firing_for: 2m
+      - alert: KeystewardGraveChange
+        annotations:
+          description: Check that they were intended. `keysteward get events` shows who
+            made them, and the former addresses.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-grave-change-was-made
+          summary: 'Grave changes of the kind {{ $labels.kind }}: {{ $value }}'
+        expr: max by (job, kind) (keysteward_grave_changes_total{job!=""}) - ( max by (job,
+          kind) (max_over_time(keysteward_grave_changes_total{job!=""}[10m] offset 15m))
+          or max by (job, kind) (max_over_time(keysteward_grave_changes_total{job!=""}[1d]
+          offset 15m)) or max by (job, kind) (min_over_time(keysteward_grave_changes_total{job!=""}[15m]))
+          ) > 0
+        keep_firing_for: 2m
+        labels:
+          severity: info
       - alert: KeystewardAuditFileFails
         annotations:
           description: See its log and /readyz.

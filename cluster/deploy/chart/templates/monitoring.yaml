@@ -318,6 +318,21 @@ with "namespace", or with "namespace, pod".
     annotations:
       summary: Validators miss their duties because their access tokens have expired
       description: "`keysteward status` names the tokens. Extend them with `keysteward tokens extend`."
+  # All nodes export the same replicated counts, so this compares the highest with the highest of 15 minutes ago.
+  # increase() would fire when a lagging node catches up, and miss a change during a gap in the scrapes, as after a restore.
+  # The second line of the comparison bridges such a gap, and the third is for a Prometheus that has just started.
+  - alert: KeystewardGraveChange
+    runbook: a-grave-change-was-made
+    expr: >-
+      max by (namespace, kind) (keysteward_grave_changes_total{ {{- $own -}} }) - (
+      max by (namespace, kind) (max_over_time(keysteward_grave_changes_total{ {{- $own -}} }[10m] offset 15m))
+      or max by (namespace, kind) (max_over_time(keysteward_grave_changes_total{ {{- $own -}} }[1d] offset 15m))
+      or max by (namespace, kind) (min_over_time(keysteward_grave_changes_total{ {{- $own -}} }[15m]))
+      ) > 0
+    labels: {severity: info}
+    annotations:
+      summary: '{{ "Grave changes of the kind {{ $labels.kind }}: {{ $value }}" }}'
+      description: "Check that they were intended. `keysteward get events` shows who made them, and the former addresses."
   - alert: KeystewardAuditFileFails
     expr: keysteward_audit_file_failing{ {{- $own -}} } == 1
     for: 10m
