@@ -59,6 +59,11 @@ var failingSeeds = map[string]int{
 	"the highest source carries over": 49,
 	"outsiders keep the record":       5,
 	"returned keys keep it too":       69,
+
+	"a later import keeps its secret": 119,
+	"erased imports are named":        55,
+	"erasures carry over":             6,
+	"staked keys are not erased":      182,
 }
 
 func TestModelFailsWithAnyRuleSwitchedOff(t *testing.T) {

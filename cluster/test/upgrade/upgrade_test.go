@@ -28,6 +28,7 @@ import (
 	"github.com/keysteward/keysteward/cluster/local"
 	"github.com/keysteward/keysteward/cluster/local/devchain"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
@@ -208,6 +209,17 @@ func (r *rolling) makeNewVersionLead(old int) {
 	require.NoError(r.t, r.nodes.AwaitReady(ctx))
 }
 
+// requireErasureRefused requires a refusal that says why, because a member with the old version
+// could not apply the command.
+func (r *rolling) requireErasureRefused() {
+	r.t.Helper()
+	if r.older >= fsm.NetworkChangeLevel {
+		return
+	}
+	_, err := r.client.EraseKeys(r.t.Context(), []validator.PublicKey{{0x80}}, nil)
+	require.ErrorContains(r.t, err, "upgrade all members")
+}
+
 // A rolling upgrade under load: no request fails, no pod loses keys, no key gets two deposits, and
 // the feature level is raised when the last node has the new version.
 func TestRollingUpgradeFromReleasedVersion(t *testing.T) {
@@ -248,6 +260,7 @@ func upgradeNodeByNode(t *testing.T, from release) {
 		r.awaitAllocations(l)
 		if i == 1 {
 			r.makeNewVersionLead(0)
+			r.requireErasureRefused()
 			r.usePools()
 			r.causeRefusal(refusal)
 			r.requireRefusals()
