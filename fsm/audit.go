@@ -35,9 +35,14 @@ func (w *entryTxn) record(action auditaction.Action, object, detail string) {
 		})
 		return
 	}
+	w.recordWhole(action, truncate(object), truncate(detail))
+}
+
+// recordWhole adds a record of the current format. The caller has limited the texts.
+func (w *entryTxn) recordWhole(action auditaction.Action, object, detail string) {
 	w.appendAuditRecord(&fsmpb.Audit{
 		Version: audit.Version, Term: w.term, Caller: w.auditCaller(),
-		Action: truncate(action.Name()), Object: truncate(object), Detail: truncate(detail), Outcome: audit.OutcomeDone,
+		Action: truncate(action.Name()), Object: object, Detail: detail, Outcome: audit.OutcomeDone,
 	})
 }
 
@@ -138,6 +143,7 @@ func (o callerKey) caller() *fsmpb.Caller {
 // appendAuditRecord adds the record to the audit log and its hash chain. If the log then has too
 // many records, the oldest ones are dropped.
 func (w *entryTxn) appendAuditRecord(a *fsmpb.Audit) {
+	w.writeHeldRecords()
 	w.meta.NextAudit++
 	a.Seq = w.meta.GetNextAudit()
 	a.Index = w.index

@@ -21,8 +21,8 @@ type KeyRecords struct {
 	Unlisted *fsmpb.Audit
 }
 
-// RecordsOfKey returns the audit records that name the key, the records of each pod while that pod
-// held the key, and the records of restores and of pauses that covered the key.
+// RecordsOfKey returns the audit records that name or list the key, the records of each pod while
+// that pod held the key, and the records of restores and of pauses that covered the key.
 //
 // It reads the log backward from the key's current holder and pool. It therefore also finds a pod
 // whose grant record has been dropped from the log, or does not list its keys.
@@ -32,7 +32,7 @@ func (v *View) RecordsOfKey(k *fsmpb.Key) KeyRecords {
 		s.holder = recordedPod{name: h.FullName(), uid: h.GetUid()}
 	}
 	for _, a := range slices.Backward(s.log.records) {
-		if s.visit(a) {
+		if s.visit(UnfoldFor(a, k)) {
 			s.Records = append(s.Records, a)
 		}
 	}
@@ -88,7 +88,7 @@ func (s *keyHistorySearch) visit(a *fsmpb.Audit) bool {
 	case auditaction.KeysGenerate, auditaction.KeysOffer:
 		return !s.key.GetImported() && audit.CoversIndex(a.GetDetail(), s.key.GetIndex())
 	case auditaction.SigningPause, auditaction.SigningResume:
-		return namesKey || s.isCoveredBy(ParseTarget(a.GetObject()))
+		return namesKey || slices.ContainsFunc(TargetsIn(a), s.isCoveredBy)
 	case auditaction.StakePlan:
 		plan, _ := audit.ParseStakePlan(a.GetDetail())
 		return namesKey || bytes.Equal(plan.Target, s.key.GetPubkey())
@@ -183,7 +183,9 @@ func (s *keyHistorySearch) dropBeforeArrival() {
 			s.Unlisted = nil
 		}
 	case action.Class() == auditaction.Arrival:
-		isWiderPause := func(a *fsmpb.Audit) bool { return isPause(a) && !strings.Contains(a.GetObject(), s.name) }
+		isWiderPause := func(a *fsmpb.Audit) bool {
+			return isPause(a) && !strings.Contains(UnfoldFor(a, s.key).GetObject(), s.name)
+		}
 		s.Records = slices.Concat(slices.DeleteFunc(s.Records[:at], isWiderPause), s.Records[at:])
 	}
 }

@@ -142,7 +142,7 @@ func TestHistoryHasOnlyThePausesThatCoveredTheKey(t *testing.T) {
 		return !strings.HasPrefix(line, "signing.pause")
 	})
 	require.Equal(t, []string{
-		"signing.pause pod ns/a", "signing.pause pool default", "signing.pause pool p",
+		"signing.pause pods ns/a, ns/b", "signing.pause pool default", "signing.pause pool p",
 		"signing.pause key K", "signing.pause all",
 	}, pauses)
 	require.Equal(t, []string{"key.import K"}, r.recordsOfKey(pubkey(99), 0))

@@ -63,7 +63,7 @@ func (v *View) Unfold(a *fsmpb.Audit) iter.Seq[*fsmpb.Audit] {
 					return
 				}
 			}
-		case strings.HasPrefix(a.GetObject(), podsPrefix) && isAboutPause(actionOf(a)):
+		case isAboutPods(a):
 			for _, t := range TargetsIn(a) {
 				if !yield(withSubject(a, TargetName(t), a.GetDetail())) {
 					return
@@ -73,6 +73,27 @@ func (v *View) Unfold(a *fsmpb.Audit) iter.Seq[*fsmpb.Audit] {
 			yield(a)
 		}
 	}
+}
+
+// HasObject returns a test for whether a record has this object, or lists it.
+func (v *View) HasObject(object string) func(*fsmpb.Audit) bool {
+	name := strings.TrimPrefix(object, "key ")
+	k := v.PausedKey(&fsmpb.PauseTarget{Scope: fsmpb.PauseTarget_SCOPE_KEY, Name: name})
+	isObject := func(t *fsmpb.PauseTarget) bool { return TargetName(t) == object }
+	return func(a *fsmpb.Audit) bool {
+		switch {
+		case a.GetObject() == object:
+			return true
+		case k != nil:
+			return UnfoldFor(a, k).GetObject() == object
+		default:
+			return isAboutPods(a) && slices.ContainsFunc(TargetsIn(a), isObject)
+		}
+	}
+}
+
+func isAboutPods(a *fsmpb.Audit) bool {
+	return strings.HasPrefix(a.GetObject(), podsPrefix) && isAboutPause(actionOf(a))
 }
 
 // UnfoldFor is [View.Unfold] for one key. It returns the record itself unless that is a group with

@@ -33,6 +33,7 @@ var partialCopies = map[string]string{
 	"removeRow: Certificate": "RequestName RequestUid Pem Serial NotBeforeWallMs NotAfterWallMs " +
 		"RenewWallMs Wanted Applied Code Detail UserOnly AccountRevision RejectedSerial " +
 		"RejectedWallMs Remarks",
+	"withSubject: Audit": "Hash",
 }
 
 var copyName = regexp.MustCompile(`^([cC]opy|[cC]lone)[A-Z]`)

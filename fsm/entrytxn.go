@@ -23,6 +23,8 @@ type entryTxn struct {
 	// replacement is the new store if the entry restores a backup, and nil otherwise. The
 	// transaction then belongs to that store.
 	replacement *store
+	// discarded has the audit log of the state that replacement replaces.
+	discarded *View
 	// mayBeTooLong is set if the entry is long enough to contain a command that exceeds
 	// [maxCommand].
 	mayBeTooLong bool
@@ -31,6 +33,7 @@ type entryTxn struct {
 	supply supplyChanges
 	// auditLog is nil until the entry adds an audit record.
 	auditLog *auditLog
+	held     heldRecords
 	// unreadable is set if this node cannot read a backup that the entry restores. The node must
 	// then stop.
 	unreadable error

@@ -65,7 +65,7 @@ func (w keyTxn) allowExits(c *fsmpb.AllowExits) Result {
 		return Result{Refusal: refusal}
 	}
 	for _, exit := range c.GetExits() {
-		w.record(auditaction.KeyExit, hexName(exit.GetPubkey()), exit.GetDetail())
+		w.recordKey(auditaction.KeyExit, exit.GetPubkey(), exit.GetDetail())
 		if exit.GetSubmit() {
 			w.addSubmittedExit(exit)
 		}

@@ -219,6 +219,7 @@ func TestImportIsAudited(t *testing.T) {
 	r.ok(&fsmpb.Tick{ElapsedMs: 5})
 	var actions []string
 	for a := range r.View().Audit(0) {
+		a = UnfoldFor(a, r.View().Key(pubkey(7)))
 		if a.GetObject() == hexName(pubkey(7)) {
 			actions = append(actions, a.GetAction()+" "+a.GetDetail())
 		}

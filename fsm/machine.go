@@ -48,6 +48,7 @@ type StateMachine struct {
 type store struct {
 	db       *memdb.MemDB
 	replaced chan struct{}
+	era      *Era
 	ordinals ordinalTable
 }
 
@@ -82,7 +83,7 @@ func newStore() *store {
 	if err != nil {
 		panic(fmt.Sprintf("the schema is invalid: %v", err))
 	}
-	return &store{db: db, replaced: make(chan struct{})}
+	return &store{db: db, replaced: make(chan struct{}), era: new(Era)}
 }
 
 func emptyMeta() *fsmpb.Meta {
@@ -120,6 +121,7 @@ func (m *StateMachine) Apply(index, term uint64, entry []byte) ([]Result, error)
 		}
 		results[i] = w.apply(c)
 		w.keys().reassignAfterCommand()
+		w.writeHeldRecords()
 		if w.unreadable != nil {
 			return nil, fmt.Errorf("log entry %d: %w", index, w.unreadable)
 		}
@@ -130,16 +132,22 @@ func (m *StateMachine) Apply(index, term uint64, entry []byte) ([]Result, error)
 	w.updateRunningHash(entry, results)
 	w.commit()
 	if w.replacement != nil {
-		m.replaceStore(w.replacement)
+		m.beginEra(w.replacement, w.discarded)
 	}
 	return results, nil
 }
 
-// replaceStore replaces the database, and wakes all watchers of the old one.
-func (m *StateMachine) replaceStore(s *store) {
-	if old := m.store.Swap(s); old != nil {
-		close(old.replaced)
-	}
+// replaceStore replaces the database with that of a snapshot.
+func (m *StateMachine) replaceStore(s *store) { m.beginEra(s, m.View().discardedBy(s.view())) }
+
+// beginEra replaces the database, and wakes all watchers of the old one. The argument discarded is
+// for [Era.End].
+func (m *StateMachine) beginEra(s *store, discarded *View) {
+	old := m.store.Load()
+	// The old era ends first, so that no reader sees the new state before the discarded log.
+	old.era.end.Store(&eraEnd{discarded: discarded, next: s.era})
+	m.store.Store(s)
+	close(old.replaced)
 }
 
 // commandSize returns the command's length in bytes, for comparison with [maxCommand]. To save

@@ -244,9 +244,11 @@ func (w poolTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
 		// termsID cannot fail here, because checkTermsLimit has made sure that there is room for
 		// one new ID per key.
 		terms, _ := w.termsID(f.GetStake().GetCredentials(), f.GetStake().GetAmountGwei(), true)
-		w.record(auditaction.KeyRegister, hexName(f.GetPubkey()), pool.GetName())
 		if k == nil {
 			w.addOffered(f.GetPubkey(), f.GetIndex(), pool.GetId(), terms)
+		}
+		w.recordKey(auditaction.KeyRegister, f.GetPubkey(), pool.GetName())
+		if k == nil {
 			continue
 		}
 		k = copyKey(k)

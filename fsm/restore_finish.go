@@ -100,6 +100,8 @@ func (w restoreTxn) finishRestore(c *fsmpb.FinishRestore) Result {
 		next.abort()
 		return Result{Refusal: refusal}
 	}
+	// Earlier commands of this entry may have added records, which no view has seen.
+	next.discarded = auditOnly(auditLogOf(w.txn), w.meta)
 	w.abort()
 	*w.entryTxn = *next
 	return Result{Value: Restored(w.meta.GetRestore().GetNumber())}

@@ -41,7 +41,7 @@ func (w restoreTxn) carryKeystores(backup *View, old *entryTxn) {
 func (w restoreTxn) recordCarriedPods(backup *View) {
 	for _, p := range collectRows(rows[*fsmpb.Pause](w.txn, tablePauses, indexFormerHolder)) {
 		if p.GetReason() != backup.Pause(p.GetTarget()).GetReason() {
-			w.record(auditaction.SigningPause, TargetName(p.GetTarget()), p.GetReason())
+			w.recordPause(auditaction.SigningPause, p.GetTarget(), p.GetReason())
 		}
 	}
 }

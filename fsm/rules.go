@@ -219,4 +219,7 @@ const (
 	// Grave changes are counted. Their records have the former address, or the pool that a key has
 	// left (audit_grave.go).
 	graveChangesAreTold rule = NetworkChangeLevel
+	// A command that changes several keys alike, or pauses several pods, lists them in one audit
+	// record (audit_group.go).
+	likeRecordsAreGrouped rule = NetworkChangeLevel
 )

@@ -212,7 +212,7 @@ func (w signingTxn) pause(t *fsmpb.PauseTarget, cause fsmpb.Pause_Cause, reason 
 		By:     truncate(w.cmd.GetCaller().GetName()),
 		WallMs: w.cmd.GetWallMs(),
 	})
-	w.record(auditaction.SigningPause, TargetName(t), reason)
+	w.recordPause(auditaction.SigningPause, t, reason)
 	w.markPausedKey(t)
 }
 
@@ -226,7 +226,7 @@ func (w signingTxn) addReason(old *fsmpb.Pause, reason string) {
 	}
 	if !proto.Equal(p, old) {
 		mustInsert(w.txn, tablePauses, p)
-		w.record(auditaction.SigningPause, TargetName(p.GetTarget()), reason)
+		w.recordPause(auditaction.SigningPause, p.GetTarget(), reason)
 	}
 }
 
@@ -274,7 +274,7 @@ func (w signingTxn) pauseForPod(key *fsmpb.PauseTarget, pod *fsmpb.Pod, block fs
 	mustInsert(w.txn, tablePauses, p)
 	w.markPausedKey(key)
 	if w.follows(recordsListKeys) {
-		w.record(auditaction.SigningPause, TargetName(key), p.GetReason())
+		w.recordPause(auditaction.SigningPause, key, p.GetReason())
 	}
 }
 
@@ -296,7 +296,7 @@ func (w signingTxn) forgetPod(old *fsmpb.Pause, pod *fsmpb.Pod, c *fsmpb.ResumeS
 	if k := w.view().PausedKey(p.GetTarget()); k != nil && !p.GetOutlastsBlock() {
 		w.keys().confirmStoppedElsewhere(copyKey(k), c)
 	}
-	w.record(auditaction.SigningPause, TargetName(p.GetTarget()), p.GetReason())
+	w.recordPause(auditaction.SigningPause, p.GetTarget(), p.GetReason())
 }
 
 // hasOwnPause reports whether this key is paused individually, and not just through its pod or
@@ -374,7 +374,7 @@ func (w signingTxn) endPause(p *fsmpb.Pause, c *fsmpb.ResumeSigning, evidence st
 		w.keys().confirmStoppedElsewhere(copyKey(k), c)
 	}
 	w.markPausedKey(p.GetTarget())
-	w.record(auditaction.SigningResume, TargetName(p.GetTarget()), detail)
+	w.recordPause(auditaction.SigningResume, p.GetTarget(), detail)
 }
 
 func (c *invariantChecker) checkPauses() {

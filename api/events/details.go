@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -54,6 +55,9 @@ var proofPhrases = map[string]string{
 // have.
 func searchedDetail(a *fsmpb.Audit) string {
 	detail, _ := audit.CutKeyList(a.GetAction(), a.GetDetail())
+	if _, isGroup := fsm.GroupOf(a); isGroup {
+		detail = audit.WithoutKeyList(detail)
+	}
 	action := auditaction.Named(a.GetAction())
 	if action == auditaction.KeysGenerate || action == auditaction.KeysOffer {
 		// A plain "index" could be mistaken for the validator index.

@@ -100,7 +100,12 @@ func callerSees(view *fsm.View, c *access.Caller, a *fsmpb.Audit) bool {
 	case projectViewers:
 		return c.SeesProject(first)
 	case keyViewers:
-		return seesKeyEvent(view, c, a)
+		for one := range view.Unfold(a) {
+			if seesKeyEvent(view, c, one) {
+				return true
+			}
+		}
+		return false
 	default:
 		return who == allCallers
 	}
@@ -159,12 +164,13 @@ func newReader(view *fsm.View, caller *access.Caller) *reader {
 }
 
 func (rd *reader) eventOf(r record) wire.Event {
+	r = rd.withVisibleKeys(r)
 	a := r.Audit
 	area, _ := topicOf(a)
 	e := wire.Event{
 		ID: position{rd.history, a.GetSeq()}.String(), Seq: httpserver.Int(a.GetSeq()),
 		At: httpserver.Time(a.GetWallMs()), Area: area, Action: a.GetAction(), Title: titleOf(a),
-		Object: a.GetObject(), Refused: refusalOf(a),
+		Object: cmp.Or(a.GetObject(), r.keyNames), Refused: refusalOf(a),
 	}
 	if r.detailHidden {
 		e.Detail = ownPartOf(rd.caller, a)

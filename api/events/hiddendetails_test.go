@@ -25,10 +25,10 @@ func TestOwnerOfAPoolReadsOnlyDetailsThatAreKnownToBeOfThatPool(t *testing.T) {
 
 // importByKim returns a record that has an author and a detail.
 func importByKim(hidden bool) record {
-	return record{&fsmpb.Audit{
+	return record{Audit: &fsmpb.Audit{
 		Action: "key.import", Object: "0xab", Detail: "from-lido", Outcome: audit.OutcomeDone,
 		Caller: &fsmpb.Caller{Name: "kim", Role: "admin"},
-	}, hidden}
+	}, detailHidden: hidden}
 }
 
 func TestSearchMatchesNoHiddenDetailOrAuthor(t *testing.T) {

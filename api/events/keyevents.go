@@ -44,6 +44,9 @@ func FindKey(view *fsm.View, field, text string) (*fsmpb.Key, error) {
 func OfKey(view *fsm.View, k *fsmpb.Key) wire.KeyEvents {
 	found := view.RecordsOfKey(k)
 	answer := wire.KeyEvents{Events: []wire.Event{}, Notes: historyGaps(view, found)}
+	for i, a := range found.Records {
+		found.Records[i] = fsm.UnfoldFor(a, k)
+	}
 	groups := groupRepeats(found.Records)
 	if excess := len(groups) - maxKeyEvents; excess > 0 {
 		groups = groups[excess:]

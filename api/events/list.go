@@ -48,12 +48,14 @@ func (rd *reader) selectRecords(f Filter) iter.Seq[record] {
 	view := rd.view
 	end := headOf(view).seq + 1
 	search := strings.ToLower(f.Search)
+	keys := searchedKeys(view, search)
 	return func(yield func(record) bool) {
 		for a := range newestFirst(view, min(end, cmp.Or(f.Before, end))) {
 			if area, _ := topicOf(a); (f.Area != "" && area != f.Area) || !f.hasPodOf(a) {
 				continue
 			}
-			r := record{a, hidesDetail(rd.caller, a)}
+			a = rd.partFor(a, keys)
+			r := record{Audit: a, detailHidden: hidesDetail(rd.caller, a)}
 			if r.mentions(rd, search) && callerSees(view, rd.caller, a) && !yield(r) {
 				return
 			}
@@ -62,26 +64,27 @@ func (rd *reader) selectRecords(f Filter) iter.Seq[record] {
 }
 
 func (f Filter) hasPodOf(a *fsmpb.Audit) bool {
-	if f.Namespace == "" {
-		return true
-	}
-	namespace, pod, _ := strings.Cut(podOf(a), "/")
-	return namespace == f.Namespace && (f.Pod == "" || pod == f.Pod)
+	return f.Namespace == "" || slices.ContainsFunc(podsOf(a), func(name string) bool {
+		namespace, pod, _ := strings.Cut(name, "/")
+		return namespace == f.Namespace && (f.Pod == "" || pod == f.Pod)
+	})
 }
 
-// podOf returns NAMESPACE/NAME if the record is about a pod or its pause, and otherwise "".
-func podOf(a *fsmpb.Audit) string {
+// podsOf returns NAMESPACE/NAME of each pod that the record, or its pause, is about.
+func podsOf(a *fsmpb.Audit) (names []string) {
 	noun := auditaction.Named(a.GetAction()).Noun()
 	if _, who := topicOf(a); who == podViewers || noun == "allocation" {
-		return a.GetObject()
+		return []string{a.GetObject()}
 	}
 	if noun != "signing" {
-		return ""
+		return nil
 	}
-	if t := fsm.ParseTarget(a.GetObject()); t.GetScope() == fsmpb.PauseTarget_SCOPE_POD {
-		return t.GetName()
+	for _, t := range fsm.TargetsIn(a) {
+		if t.GetScope() == fsmpb.PauseTarget_SCOPE_POD {
+			names = append(names, t.GetName())
+		}
 	}
-	return ""
+	return names
 }
 
 func (r record) mentions(rd *reader, lowerCase string) bool {

@@ -1,6 +1,7 @@
 package events
 
 import (
+	"cmp"
 	"encoding/hex"
 	"strings"
 
@@ -38,7 +39,8 @@ func poolsOfTransfer(a *fsmpb.Audit) (left, entered string) {
 	}
 	switch auditaction.Named(a.GetAction()) {
 	case auditaction.KeyMove:
-		move, _ := audit.ParseMove(a.GetDetail())
+		group, _ := fsm.GroupOf(a)
+		move, _ := audit.ParseMove(cmp.Or(group.Text, a.GetDetail()))
 		return move.From, move.To
 	case auditaction.KeyExport:
 		export, _ := audit.ParseExport(a.GetDetail())
@@ -50,12 +52,16 @@ func poolsOfTransfer(a *fsmpb.Audit) (left, entered string) {
 // ownPartOf replaces the hidden detail of a move or an export. It names only the caller's pools.
 func ownPartOf(c *access.Caller, a *fsmpb.Audit) string {
 	var parts []string
+	subject := "It"
+	if _, isGroup := fsm.GroupOf(a); isGroup {
+		subject = "They"
+	}
 	left, entered := poolsOfTransfer(a)
 	if left != "" && c.HasPool(left) {
-		parts = append(parts, "It left pool "+left+".")
+		parts = append(parts, subject+" left pool "+left+".")
 	}
 	if entered != "" && c.HasPool(entered) {
-		parts = append(parts, "It entered pool "+entered+".")
+		parts = append(parts, subject+" entered pool "+entered+".")
 	}
 	return strings.Join(parts, " ")
 }

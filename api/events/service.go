@@ -105,7 +105,7 @@ func (s *Service) changeFrame(rd *reader, a *fsmpb.Audit) []byte {
 	if e := slot.Load(); !hideDetail && e != nil && e.record == a {
 		return e.frame
 	}
-	f := encodeFrame("change", position{rd.history, a.GetSeq()}, rd.eventOf(record{a, hideDetail}))
+	f := encodeFrame("change", position{rd.history, a.GetSeq()}, rd.eventOf(record{Audit: a, detailHidden: hideDetail}))
 	if !hideDetail {
 		slot.Store(&encodedEvent{a, f})
 	}

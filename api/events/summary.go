@@ -17,6 +17,9 @@ type record struct {
 
 	// detailHidden is the result of [hidesDetail].
 	detailHidden bool
+	// keyNames and keyCount describe the keys of a group that the caller sees. keyCount is only set
+	// if the detail is hidden.
+	keyNames, keyCount string
 }
 
 func (r record) action() auditaction.Action { return auditaction.Named(r.GetAction()) }
@@ -38,6 +41,9 @@ func (r record) sentence() string {
 			return r.withObject("A signature was refused", " for ")
 		}
 		return r.withObject("The request "+action.Name()+" was rejected", " for ")
+	}
+	if _, isGroup := fsm.GroupOf(r.Audit); isGroup {
+		return groupSentence(action)
 	}
 	if action == auditaction.PoolPod {
 		// A UID can have any text, so the state is what follows the last colon.
@@ -87,7 +93,7 @@ func (r record) valueOfMark(view *fsm.View, mark string) string {
 	case markMember:
 		return cmp.Or(view.Member(r.GetObject()).GetName(), r.GetObject())
 	case markKeys:
-		return cmp.Or(leadingCount.FindString(r.detail()), "some keys")
+		return cmp.Or(leadingCount.FindString(r.detail()), r.keyCount, "some keys")
 	case markPool:
 		return r.pool()
 	default:

@@ -40,7 +40,7 @@ func TestSummaryRevealsNoHiddenDetail(t *testing.T) {
 			continue
 		}
 		for _, detail := range []string{"77 keys, UID u", "p77, UID u: ready"} {
-			r := record{&fsmpb.Audit{Action: action.Name(), Object: "a/b", Detail: detail}, true}
+			r := record{Audit: &fsmpb.Audit{Action: action.Name(), Object: "a/b", Detail: detail}, detailHidden: true}
 			require.NotRegexp(t, "77|ready|[{}]", r.summary(nil))
 		}
 	}
@@ -58,7 +58,7 @@ func TestOwnerOfAPoolReadsOnlyItsDetails(t *testing.T) {
 		{"pool.pod", "demo, UID u", audit.Refused("x"), "The request pool.pod was rejected for a/b"},
 	} {
 		a := &fsmpb.Audit{Action: tc.action, Object: "a/b", Detail: tc.detail, Outcome: tc.outcome}
-		r := record{a, hidesDetail(owner, a)}
+		r := record{Audit: a, detailHidden: hidesDetail(owner, a)}
 		require.Equal(t, tc.summary, r.summary(nil))
 		require.Equal(t, !strings.HasSuffix(tc.summary, "pool demo"), r.detailHidden, tc.summary)
 	}

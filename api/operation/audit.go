@@ -97,10 +97,11 @@ func auditFilter(c *httpserver.Call) (func(*fsmpb.Audit) bool, error) {
 	action := c.Query.Get("action")
 	caller := c.Query.Get("caller")
 	object := c.Query.Get("object")
+	hasObject := c.View.HasObject(object)
 	return func(a *fsmpb.Audit) bool {
 		matchesPrefix := strings.HasSuffix(action, ".") && strings.HasPrefix(a.GetAction(), action)
 		return (action == "" || a.GetAction() == action || matchesPrefix) &&
-			(caller == "" || a.GetCaller().GetName() == caller) && (object == "" || a.GetObject() == object)
+			(caller == "" || a.GetCaller().GetName() == caller) && (object == "" || hasObject(a))
 	}, nil
 }
 

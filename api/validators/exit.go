@@ -11,6 +11,7 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/conditions"
@@ -133,13 +134,7 @@ type plannedExit struct {
 func (x plannedExit) pubkey() validator.PublicKey { return validator.PublicKey(x.key.GetPubkey()) }
 
 // detail returns the detail for the exit's audit record.
-func (x plannedExit) detail() string {
-	detail := fmt.Sprintf("validator %d from epoch %d", x.index, x.epoch)
-	if !x.submit {
-		detail += ", signed only"
-	}
-	return detail
-}
+func (x plannedExit) detail() string { return audit.Exit(x.index, x.epoch, x.submit) }
 
 func (x plannedExit) signed() wire.SignedExit {
 	return wire.SignedExit{

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -75,7 +76,10 @@ func TestValidLogInPages(t *testing.T) {
 	l.PageSize = 4
 	r, err := check(t, l, []audit.Head{early, headOf(l.Records[7]), l.Anchor})
 	require.NoError(t, err)
-	require.Equal(t, &Report{Records: 15, Anchor: l.Anchor, Head: l.Head(), Gaps: []audit.Gap{}, Notes: []string{}}, r)
+	require.Equal(t, &Report{
+		Records: 15, Anchor: l.Anchor, Head: l.Head(), Gaps: []audit.Gap{}, Notes: []string{},
+		CompleteFrom: 6, CompleteSince: time.UnixMilli(l.Records[0].WallMs).UTC(),
+	}, r)
 	empty, err := check(t, &clienttest.AuditLog{}, nil)
 	require.NoError(t, err)
 	require.Zero(t, empty.Head)
@@ -119,9 +123,6 @@ func TestManipulationIsDetected(t *testing.T) {
 		},
 		"cut back":      {func(l *clienttest.AuditLog) { l.Records = l.Records[:5] }, "the log was truncated"},
 		"newer version": {func(l *clienttest.AuditLog) { l.Records[3].Version = 9 }, "upgrade the program"},
-		"no longer there": {
-			func(l *clienttest.AuditLog) { l.Add(5); l.Drop(12) }, "no longer keeps the saved record 10",
-		},
 		"wrong numbers": {func(l *clienttest.AuditLog) { l.Records[0].Seq = 0 }, "invalid number"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -210,14 +211,14 @@ func TestManipulatedFiles(t *testing.T) {
 			slices.Concat(lines(text, 1, 4), lines(text, 6, 6), lines(text, 5, 5), lines(text, 7, 12)),
 			"broken at record 5",
 		},
-		"twice":     {slices.Concat(lines(text, 1, 4), lines(text, 4, 12)), "broken at record 5"},
-		"no record": {slices.Concat(lines(text, 1, 4), []byte("{}\n")), "line 5"},
+		"twice, but otherwise": {slices.Concat(lines(text, 1, 9), lines(other.Lines(), 9, 12)), "broken at record 10"},
+		"no record":            {slices.Concat(lines(text, 1, 4), []byte("{}\n")), "line 5"},
 		"another gap": {
 			slices.Concat(lines(text, 1, 4), gapLine(t, audit.Gap{First: 6, Last: 7}), lines(text, 8, 12)),
 			"a gap from record 6",
 		},
 		"history": {
-			slices.Concat(lines(text, 1, 4), gapLine(t, audit.Gap{First: 1, Last: 0, Reason: "another one"}), text),
+			slices.Concat(other.Lines(), gapLine(t, audit.Gap{First: 1, Last: 0, Reason: "another one"}), text),
 			"another one",
 		},
 		"rewritten": {other.Lines(), "history was rewritten"},
@@ -244,6 +245,7 @@ func TestFilesAlone(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, &Report{
 		Records: -1, Head: l.Head(), FileRecords: 6, FileFirst: 1, FileLast: 6, Gaps: []audit.Gap{},
+		CompleteFrom: 1, CompleteSince: time.UnixMilli(l.Records[0].WallMs).UTC(),
 		Notes: []string{"not compared with a cluster: records after 6 may be missing"},
 	}, r)
 	_, err = read([][]byte{l.Lines()}, []audit.Head{{Seq: 3, Hash: l.Head().Hash}})

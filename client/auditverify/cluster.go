@@ -29,6 +29,9 @@ type clusterVerifier struct {
 	fileEnd   uint64
 	// next is the cluster's record that directly follows the last record in the audit files.
 	next audit.Record
+	// oldest is the first of the cluster's records that were read without a gap.
+	oldest   audit.Record
+	restores []restore
 }
 
 // Cluster verifies the audit log that a cluster stores, and compares it with the audit files in s.
@@ -36,8 +39,8 @@ type clusterVerifier struct {
 // earlier records. Saved heads that were not found in the files are checked against the cluster's
 // log.
 //
-// The error is an [audit.BrokenError], wraps [ErrDifferent] or [ErrIncomplete], or comes from a
-// failed request. If all records were read, the report is returned even with an error.
+// The error is an [audit.BrokenError], wraps [ErrDifferent], [ErrIncomplete] or [ErrAgedOut], or
+// comes from a failed request. If all records were read, the report is returned even with an error.
 func Cluster(ctx context.Context, source Source, s *Shipped, b Bounds) (*Report, error) {
 	v := &clusterVerifier{Report: &Report{}, runStarts: make(map[uint64]audit.Record), fileEnd: s.end()}
 	s.fillReport(v.Report)
@@ -79,6 +82,8 @@ func (v *clusterVerifier) verify(ctx context.Context, source Source, s *Shipped,
 		more = page.NextFrom != 0
 	}
 	s.reportMissingStart(v.Report, v.Anchor.Seq+1)
+	s.reportDiscarded(v.Report, v.restores)
+	v.setComplete(v.completeFrom(s), s, slices.Concat(s.restores, v.restores))
 	return v.Report, errors.Join(v.checkMissingRecords(s), s.checkLag(v.Report, v.next, b), v.checkGaps(b))
 }
 
@@ -107,6 +112,7 @@ func (v *clusterVerifier) verifyPage(page wire.AuditPage, savedHeads []audit.Hea
 		if err := v.chain.Skip(anchor); err != nil {
 			return err
 		}
+		v.oldest = audit.Record{}
 	}
 	for _, each := range page.Records {
 		if err := v.verifyRecord(each); err != nil {
@@ -135,6 +141,10 @@ func (v *clusterVerifier) verifyRecord(each wire.AuditRecord) error {
 	}
 	if restored, ok := restoreOf(r); ok {
 		v.Notes = append(v.Notes, restored.String())
+		v.restores = append(v.restores, restored)
+	}
+	if v.oldest.Seq == 0 {
+		v.oldest = r
 	}
 	v.Records++
 	return nil
@@ -163,9 +173,8 @@ func (v *clusterVerifier) checkMissingRecords(s *Shipped) error {
 			errs = append(errs, fmt.Errorf("%w: record %d existed, but the newest one is %d: the log was truncated",
 				ErrDifferent, h.Seq, v.Head.Seq))
 		case containsHead(s.unseen, h):
-			errs = append(errs,
-				fmt.Errorf("%w: the cluster no longer keeps the saved record %d: give the files that contain it",
-					ErrDifferent, h.Seq))
+			errs = append(errs, fmt.Errorf("%w: the cluster no longer keeps the saved record %d: "+
+				"give the files that contain it (--file), or a newer head", ErrAgedOut, h.Seq))
 		default:
 			v.Notes = append(v.Notes, fmt.Sprintf(
 				"the cluster no longer keeps the files' records up to %d: only their own chain was verified",

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/keysteward/keysteward/client"
@@ -88,4 +89,42 @@ func (s *Shipped) checkLag(r *Report, next audit.Record, b Bounds) error {
 			ErrIncomplete, end, b.Newest.Seq)
 	}
 	return nil
+}
+
+// completeFrom returns the oldest record from which the files have no gap up to their end. It looks
+// back beyond a restore, because the files can begin before the backup's oldest record.
+func (s *Shipped) completeFrom() (from audit.Record) {
+	if len(s.runs) == 0 {
+		return from
+	}
+	from = s.lastRun().first
+	for i := range slices.Backward(s.replaced) {
+		if old := &s.replaced[i]; old.has(audit.Head{Seq: from.Seq, Hash: from.Hash}) {
+			from = old.runOf(from.Seq).first
+		}
+	}
+	return from
+}
+
+// completeFrom returns the cluster's oldest record, or an older one of files that reach up to it.
+func (v *clusterVerifier) completeFrom(s *Shipped) audit.Record {
+	ofFiles := s.completeFrom()
+	if ofFiles.Seq > 0 && ofFiles.Seq < v.oldest.Seq && s.end()+1 >= v.oldest.Seq {
+		return ofFiles
+	}
+	return v.oldest
+}
+
+// setComplete says from when on no record is missing. That is the record from, or a later restore
+// that has lost records.
+func (r *Report) setComplete(from audit.Record, s *Shipped, restores []restore) {
+	for _, restored := range restores {
+		if restored.Seq > from.Seq && (!restored.sameCluster || len(s.lostBy(restored)) > 0) {
+			from = restored.Record
+		}
+	}
+	if from.Seq > 0 {
+		r.CompleteFrom = from.Seq
+		r.CompleteSince = time.UnixMilli(from.WallMs).UTC()
+	}
 }

@@ -9,6 +9,7 @@ package auditverify
 
 import (
 	"errors"
+	"time"
 
 	"github.com/keysteward/keysteward/fsm/audit"
 )
@@ -16,6 +17,10 @@ import (
 // ErrDifferent is wrapped if files, cluster and saved heads do not match. A broken chain is
 // an [audit.BrokenError].
 var ErrDifferent = errors.New("the audit log was changed")
+
+// ErrAgedOut is wrapped if a saved head is older than all records that the cluster keeps, and no
+// file has it. That is no sign of a change, but the head proves nothing either.
+var ErrAgedOut = errors.New("a saved head is too old to be verified")
 
 // Report is the result of a verification.
 type Report struct {
@@ -35,8 +40,12 @@ type Report struct {
 	// the audit log that replaced the earlier ones.
 	FileFirst uint64 `json:"fileFirst"`
 	FileLast  uint64 `json:"fileLast"`
+	// CompleteFrom is the number of the record from which on no record is missing, in the cluster
+	// and the files together, and CompleteSince is its time. Both are zero without records.
+	CompleteFrom  uint64    `json:"completeFrom"`
+	CompleteSince time.Time `json:"completeSince,omitzero"`
 	// Gaps are the ranges of records that are missing at the beginning or in the middle of the
-	// files.
+	// files, or at the end of a log that a restore has discarded.
 	Gaps []audit.Gap `json:"gaps"`
 	// Notes describe restores, and what could not be verified.
 	Notes []string `json:"notes"`

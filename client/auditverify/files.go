@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
 	"slices"
 
 	"github.com/keysteward/keysteward/fsm/audit"
+	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
@@ -38,6 +40,8 @@ type Shipped struct {
 	replaced []replacedHistory
 	files    int
 	records  int
+	// repeated counts the lines that only repeat an earlier line.
+	repeated int
 	gaps     []audit.Gap
 	notes    []string
 	// unseen lists the record hashes that the caller of ReadFiles had saved earlier and that were
@@ -65,7 +69,8 @@ type fileReader struct {
 //
 // Records that are missing between two files are reported as a gap. Within a file, a gap is
 // accepted only if a line of the file declares the gap. Sequence numbers may start over only if a
-// later record shows that a backup was restored. An empty file is an error.
+// later record shows that a backup was restored. Exact repetitions are skipped, because a node
+// repeats records on standard output after a crash. An empty file is an error.
 //
 // The error is an [audit.BrokenError], or wraps [ErrDifferent], [ErrIncomplete], [audit.ErrLine] or
 // a read error.
@@ -82,6 +87,9 @@ func ReadFiles(files []File, savedHeads []audit.Head) (*Shipped, error) {
 		}
 	}
 	r.unseen = r.savedHeads
+	if r.repeated > 0 {
+		r.addNote("%s skipped: exact repetitions", format.Plural(r.repeated, "line"))
+	}
 	if r.hasFiles() && r.records == 0 {
 		return nil, fmt.Errorf("%w: no records", ErrIncomplete)
 	}
@@ -109,6 +117,8 @@ func (r *fileReader) readFile(f File) error {
 			return nil
 		case err != nil:
 			return err
+		case r.isRepetition(line, firstLine):
+			r.repeated++
 		case line.Gap != nil:
 			err = r.readGap(*line.Gap, firstLine)
 		default:
@@ -125,6 +135,31 @@ func (r *fileReader) readFile(f File) error {
 	return nil
 }
 
+// isRepetition reports whether the line says exactly what an earlier line has said.
+func (r *fileReader) isRepetition(line audit.Line, firstLine bool) bool {
+	if g := line.Gap; g != nil {
+		isSame := func(earlier audit.Gap) bool { return reflect.DeepEqual(earlier, *g) }
+		return g.Last <= r.chain.Head().Seq && slices.ContainsFunc(r.gaps, isSame)
+	}
+	rec := *line.Record
+	if firstLine && rec.Seq == 1 {
+		// A new node's file can begin alike, and go on with another history.
+		return false
+	}
+	if r.hasExactly(rec) {
+		return true
+	}
+	// A repetition can reach back across a restore. But the restored log has the backup's records
+	// too, where they continue the chain.
+	n := len(r.replaced)
+	if n == 0 || firstLine || !r.replaced[n-1].hasExactly(rec) {
+		return false
+	}
+	head := r.chain.Head()
+	continuesChain := rec.Seq == head.Seq+1 && (len(head.Hash) == 0 || follows(rec, head.Hash))
+	return !continuesChain
+}
+
 func (r *fileReader) addNote(format string, args ...any) {
 	r.notes = append(r.notes, fmt.Sprintf(format, args...))
 }
@@ -132,14 +167,14 @@ func (r *fileReader) addNote(format string, args ...any) {
 // readGap handles a line that declares missing records, and continues the hash chain after them.
 func (r *fileReader) readGap(g audit.Gap, firstLine bool) error {
 	if r.begun && g.First > g.Last {
-		r.replaceHistory(fmt.Errorf("%w: after record %d: %s", ErrDifferent, r.chain.Head().Seq, g.Reason), true)
+		r.replaceHistory(fmt.Errorf("%w: after record %d: %s", ErrDifferent, r.chain.Head().Seq, g.Reason))
 	}
 	if want := r.chain.Head().Seq + 1; r.begun && g.First != want && (!firstLine || g.First < want) {
 		broken := &audit.BrokenError{Seq: want, Why: fmt.Sprintf("found a gap from record %d instead", g.First)}
 		if !firstLine || g.First != 1 {
 			return broken
 		}
-		r.replaceHistory(broken, false)
+		r.replaceHistory(broken)
 	}
 	if g.First <= g.Last {
 		r.gaps = append(r.gaps, g)
@@ -152,13 +187,13 @@ func (r *fileReader) readGap(g audit.Gap, firstLine bool) error {
 func (r *fileReader) readRecord(rec audit.Record, firstLine bool) error {
 	want := r.chain.Head().Seq + 1
 	switch {
-	case !r.begun && r.beginsRun && rec.Seq > 1 && r.chain.Head().Seq == 0:
+	case r.start == 0 && rec.Seq > 1:
 		// The files begin after the cluster's first record.
 		r.beginRun(audit.Head{Seq: rec.Seq - 1})
 	case firstLine && r.begun && rec.Seq == 1:
 		// The sequence numbers start over because a new node wrote this file, so begin a new
 		// history.
-		r.replaceHistory(&audit.BrokenError{Seq: want, Why: "found record 1 instead"}, false)
+		r.replaceHistory(&audit.BrokenError{Seq: want, Why: "found record 1 instead"})
 	case firstLine && rec.Seq > want:
 		r.gaps = append(r.gaps, audit.Gap{First: want, Last: rec.Seq - 1, Reason: "no file has these records"})
 		r.beginRun(audit.Head{Seq: rec.Seq - 1})
@@ -179,10 +214,10 @@ func (r *fileReader) readRecord(rec audit.Record, firstLine bool) error {
 
 // replaceHistory sets the current history aside and begins a new one. It is called when the
 // sequence numbers start over.
-func (r *fileReader) replaceHistory(unexplained error, announced bool) {
+func (r *fileReader) replaceHistory(unexplained error) {
 	r.addNote("%s: another history follows record %d; the records until there are not compared with the cluster",
 		r.name, r.end())
-	r.replaced = append(r.replaced, replacedHistory{r.history, fmt.Errorf("%s: %w", r.name, unexplained), announced})
+	r.replaced = append(r.replaced, replacedHistory{r.history, fmt.Errorf("%s: %w", r.name, unexplained)})
 	r.history = history{}
 	r.begun = false
 	r.beginRun(audit.Head{})
@@ -214,11 +249,13 @@ func (s *Shipped) Report(b Bounds) (*Report, error) {
 	for _, restored := range s.restores {
 		r.Notes = append(r.Notes, restored.String())
 	}
-	if n := len(s.runs); n > 0 {
-		r.Head = s.runs[n-1].last
+	if len(s.runs) > 0 {
+		r.Head = s.lastRun().last
 		r.Notes = append(r.Notes,
 			fmt.Sprintf("not compared with a cluster: records after %d may be missing", r.Head.Seq))
 	}
+	s.reportDiscarded(r, nil)
+	r.setComplete(s.completeFrom(), s, s.restores)
 	var errs []error
 	for _, h := range s.unseen {
 		if h.Seq > s.end() {

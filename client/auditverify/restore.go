@@ -14,7 +14,9 @@ import (
 type restore struct {
 	audit.Record
 	number uint64
-	// replaced is the last record of the audit log that the restore replaced.
+	// backup is the last record of the backup, and replaced is the last record of the audit log
+	// that the restore replaced.
+	backup      audit.Head
 	replaced    audit.Head
 	sameCluster bool
 }
@@ -24,7 +26,7 @@ func restoreOf(r audit.Record) (_ restore, ok bool) {
 		return restore{}, false
 	}
 	detail, ok := audit.ParseRestore(r.Detail) // It fails for a restore that was refused.
-	return restore{r, detail.Number, detail.ReplacedHead, detail.ReplacedCluster == r.Object}, ok
+	return restore{r, detail.Number, detail.BackupHead, detail.ReplacedHead, detail.ReplacedCluster == r.Object}, ok
 }
 
 func (r restore) head() audit.Head { return audit.Head{Seq: r.Seq, Hash: r.Hash} }
@@ -41,9 +43,6 @@ type replacedHistory struct {
 	// unexplained is the error to report if no restore record explains why the history was
 	// replaced.
 	unexplained error
-	// announced is true if a node wrote a line into the file to declare that the sequence numbers
-	// start over.
-	announced bool
 }
 
 // checkReplaced checks that a restore from a backup explains each place in the audit files where
@@ -57,6 +56,9 @@ func (s *Shipped) checkReplaced() error {
 	restored := &s.history
 	for i := range slices.Backward(s.replaced) {
 		old := &s.replaced[i]
+		if s.isWrittenAgain(i) {
+			continue
+		}
 		if err := old.check(restored, next == restored); err != nil {
 			return err
 		}
@@ -68,15 +70,24 @@ func (s *Shipped) checkReplaced() error {
 	return nil
 }
 
+// histories returns all parts of the files, the oldest first.
+func (s *Shipped) histories() (list []*history) {
+	for i := range s.replaced {
+		list = append(list, &s.replaced[i].history)
+	}
+	return append(list, &s.history)
+}
+
+// isWrittenAgain reports whether a later history has the end of the i-th, so that no record was
+// replaced. That happens when a node repeats its output after a crash, or has got a new disk.
+func (s *Shipped) isWrittenAgain(i int) bool {
+	end := s.replaced[i].lastRun().last
+	return slices.ContainsFunc(s.histories()[i+1:], func(later *history) bool { return later.has(end) })
+}
+
 func (old *replacedHistory) check(later *history, adjacent bool) error {
 	i := slices.IndexFunc(later.restores, func(r restore) bool { return !old.has(r.head()) })
 	if i < 0 {
-		if old.announced && len(later.restores) > 0 && later.has(old.runs[len(old.runs)-1].last) {
-			// The sequence numbers start over without a new restore, but no records were replaced.
-			// A node that got a new disk has written the records of the restored audit log a second
-			// time.
-			return nil
-		}
 		return old.unexplained
 	}
 	r := later.restores[i]

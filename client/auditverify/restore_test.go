@@ -57,9 +57,7 @@ func TestFilesVerifyAcrossRestores(t *testing.T) {
 		files   [][]byte
 	}{
 		"same cluster":           {same, [][]byte{fileOf(t, old, same)}},
-		"last records unwritten": {same, [][]byte{fileOf(t, clienttest.NewAuditLog(11), same)}},
 		"twice":                  {twice, [][]byte{fileOf(t, old, same, twice)}},
-		"first one missed":       {twice, [][]byte{fileOf(t, old, twice)}},
 		"new disk afterwards":    {same, [][]byte{fileOf(t, old, same, same)}},
 		"new cluster, same file": {fresh, [][]byte{fileOf(t, old, fresh)}},
 		"new cluster, new file":  {fresh, [][]byte{old.Lines(), fileOf(t, empty, fresh)}},
@@ -109,7 +107,7 @@ func TestRestoreHidesNoManipulation(t *testing.T) {
 			nil,
 			"history was rewritten",
 		},
-		"one file twice": {[][]byte{now.Lines(), now.Lines()}, nil, "found record 1 instead"},
+		"another log in a new file": {[][]byte{rewritten(now, 7).Lines(), now.Lines()}, nil, "found record 1 instead"},
 		"head of neither history": {
 			[][]byte{fileOf(t, old, now)},
 			[]audit.Head{headOf(rewritten(old, 6).Records[7])},
@@ -128,4 +126,116 @@ func TestRestoreHidesNoManipulation(t *testing.T) {
 	_, err := check(t, now, []audit.Head{headOf(rewritten(old, 1).Records[3])})
 	require.ErrorContains(t, err, "history was rewritten")
 	require.NotContains(t, err.Error(), "restore", "the backup has this record")
+}
+
+func TestDiscardedRecordsThatFilesLackAreAGap(t *testing.T) {
+	t.Parallel()
+	old := clienttest.NewAuditLog(12)
+	empty := rewritten(clienttest.NewAuditLog(3), 0)
+	now := restoredLog(1, "c", old.Head())
+	twice := restoredLog(2, "c", now.Head())
+	fresh := restoredLog(1, "new", empty.Head())
+	replaced := gapLine(t, audit.Gap{First: 1, Reason: "history replaced"})
+	around := func(before []byte, l *clienttest.AuditLog) []byte { return slices.Concat(before, replaced, l.Lines()) }
+	for name, test := range map[string]struct {
+		cluster *clienttest.AuditLog
+		file    []byte
+		want    string
+	}{
+		"last record":       {now, around(lines(old.Lines(), 1, 11), now), "records 12 to 12"},
+		"all":               {now, around(lines(old.Lines(), 1, 5), now), "records 6 to 12"},
+		"cut before backup": {now, around(lines(old.Lines(), 1, 2), now), "records 6 to 12"},
+		"only the gap line": {now, around(nil, now), "records 6 to 12"},
+		"no trace":          {now, now.Lines(), "records 6 to 12"},
+		"first records":     {now, around(lines(old.Lines(), 9, 12), now), "records 6 to 8"},
+		"middle records": {
+			now, around(slices.Concat(lines(old.Lines(), 1, 6),
+				gapLine(t, audit.Gap{First: 9, Last: 8}), lines(old.Lines(), 9, 12)), now),
+			"records 6 to 8",
+		},
+		"file ends before the restore": {now, lines(old.Lines(), 1, 5), "records 6 to 12"},
+		"a whole history":              {twice, fileOf(t, old, twice), "records 6 to 9"},
+		"of another cluster":           {fresh, around(lines(empty.Lines(), 1, 2), fresh), "records 3 to 3"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s, err := read([][]byte{test.file}, nil)
+			require.NoError(t, err)
+			bounds := Bounds{Newest: test.cluster.Head(), MaxLag: 20}
+			_, err = Cluster(t.Context(), &source{AuditLog: test.cluster}, s, bounds)
+			require.ErrorIs(t, err, ErrIncomplete)
+			require.ErrorContains(t, err, test.want+" are missing: restore")
+			if bytes.Contains(test.file, []byte(audit.ActionRestore)) {
+				_, err = s.Report(Bounds{})
+				require.ErrorIs(t, err, ErrIncomplete)
+			}
+			r, err := check(t, test.cluster, nil, test.file)
+			require.NoError(t, err, "gaps are allowed")
+			require.EqualValues(t, 6, r.CompleteFrom, "the restore's record")
+		})
+	}
+}
+
+func TestOnlyExactRepetitionsAreAccepted(t *testing.T) {
+	t.Parallel()
+	old := clienttest.NewAuditLog(12)
+	now := restoredLog(1, "c", old.Head())
+	whole := fileOf(t, old, now)
+	count := bytes.Count(whole, []byte("\n"))
+	verify := func(files ...[]byte) error {
+		s, err := read(files, nil)
+		if err == nil {
+			_, err = Cluster(t.Context(), &source{AuditLog: now}, s, Bounds{Newest: now.Head()})
+		}
+		return err
+	}
+	for crash := 1; crash <= count; crash++ {
+		for again := 1; again <= crash; again++ {
+			before := lines(whole, 1, crash)
+			after := lines(whole, again, count)
+			require.NoError(t, verify(slices.Concat(before, after)), "one file, lines %d to %d", again, crash)
+			if spansRestore := again <= len(old.Records) && crash > len(old.Records); !spansRestore {
+				require.NoError(t, verify(before, after), "two files, lines %d to %d", again, crash)
+			}
+		}
+	}
+	for _, i := range []int{0, 7} {
+		changed := now.Records[i]
+		changed.Detail = "other, with the same hash"
+		line, err := audit.Line{Record: &changed}.Encode()
+		require.NoError(t, err)
+		require.Error(t, verify(slices.Concat(whole, line)), "record %d", changed.Seq)
+	}
+	require.Error(t, verify(slices.Concat(whole, lines(rewritten(now, 7).Lines(), 8, 9))))
+}
+
+func TestReportSaysSinceWhenTheLogIsComplete(t *testing.T) {
+	t.Parallel()
+	l := clienttest.NewAuditLog(20)
+	all := l.Lines()
+	saved := headOf(l.Records[2])
+	l.Drop(10)
+	old := clienttest.NewAuditLog(12)
+	now := restoredLog(1, "c", old.Head())
+	for name, test := range map[string]struct {
+		cluster *clienttest.AuditLog
+		files   [][]byte
+		want    uint64
+	}{
+		"cluster alone":         {l, nil, 11},
+		"files reach it":        {l, [][]byte{lines(all, 4, 10)}, 4},
+		"files end too early":   {l, [][]byte{lines(all, 1, 9)}, 11},
+		"files with a gap":      {l, [][]byte{lines(all, 1, 3), lines(all, 6, 20)}, 6},
+		"restore without files": {now, nil, 6},
+		"restore with files":    {now, [][]byte{fileOf(t, old, now)}, 1},
+	} {
+		r, err := check(t, test.cluster, nil, test.files...)
+		require.NoError(t, err, name)
+		require.Equal(t, test.want, r.CompleteFrom, name)
+		require.NotZero(t, r.CompleteSince, name)
+	}
+	_, err := check(t, l, []audit.Head{saved})
+	require.ErrorIs(t, err, ErrAgedOut)
+	require.ErrorContains(t, err, "no longer keeps the saved record 3")
+	require.NotContains(t, err.Error(), "changed")
 }

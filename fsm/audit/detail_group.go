@@ -1,7 +1,9 @@
 package audit
 
 import (
+	"fmt"
 	"iter"
+	"regexp"
 	"strconv"
 	"strings"
 )
@@ -51,6 +53,11 @@ func ParseGroup(object, detail string) (_ Group, ok bool) {
 	return Group{Text: text, Keys: KeyList(detail[at:])}, true
 }
 
+// WithoutKeyList returns the detail of a [Group] up to its list.
+func WithoutKeyList(detail string) string {
+	return detail[:max(0, strings.LastIndex(detail, keyListPrefix))]
+}
+
 // Ordinals iterates over the list's ordinals, up to highest. It stops at a malformed range.
 func (l KeyList) Ordinals(highest uint32) iter.Seq[uint32] {
 	return func(yield func(uint32) bool) {
@@ -77,3 +84,17 @@ func parseRange(text string) (first, last uint64, ok bool) {
 	last, errLast := strconv.ParseUint(to, 10, 32)
 	return first, last, errFirst == nil && errLast == nil
 }
+
+// Exit returns the detail of a voluntary exit.
+func Exit(validatorIndex, epoch uint64, submitted bool) string {
+	detail := fmt.Sprintf("validator %d from epoch %d", validatorIndex, epoch)
+	if !submitted {
+		detail += ", signed only"
+	}
+	return detail
+}
+
+var leadingValidator = regexp.MustCompile(`^validator \d+ `)
+
+// WithoutValidator returns the part of an [Exit] that a group of exits has in common.
+func WithoutValidator(detail string) string { return leadingValidator.ReplaceAllString(detail, "") }

@@ -95,12 +95,7 @@ func (l KeyList) Has(ordinal uint32) bool {
 	for rest := string(l); rest != ""; {
 		start := strings.LastIndexByte(rest[:len(rest)/2], ',') + 1
 		middle, higher, _ := strings.Cut(rest[start:], ",")
-		from, to, isRange := strings.Cut(middle, "-")
-		if !isRange {
-			to = from
-		}
-		first, _ := strconv.ParseUint(from, 10, 32)
-		last, _ := strconv.ParseUint(to, 10, 32)
+		first, last, _ := parseRange(middle)
 		switch {
 		case uint64(ordinal) < first:
 			rest = rest[:max(start-1, 0)]

@@ -67,7 +67,9 @@ type Shipper struct {
 	// restores is how many times the cluster had been restored from a backup when the last record
 	// was written.
 	restores uint64
-	failure  atomic.Pointer[string]
+	// era is the oldest era of the state whose records may not all be written yet.
+	era     *fsm.Era
+	failure atomic.Pointer[string]
 	// hangsAfter holds the constant of the same name, so that tests can shorten it.
 	hangsAfter time.Duration
 }
@@ -84,6 +86,7 @@ func Open(cfg Config) (*Shipper, error) {
 		return nil, err
 	}
 	s.restores = restores
+	s.era = cfg.View().Era()
 	s.last.Store(&remembered)
 	if cfg.Stream != nil {
 		s.stream = &stream{out: cfg.Stream}
@@ -133,7 +136,17 @@ func (s *Shipper) Run(ctx context.Context) error {
 			_ = sleep.For(ctx, batchDelay)
 		}
 	}
+	s.finishDiscarded()
 	return nil
+}
+
+// finishDiscarded writes the rest of the logs that restores have discarded when the node stops,
+// because the next start may not have them. It leaves a failing file alone.
+func (s *Shipper) finishDiscarded() {
+	for s.failure.Load() == nil && s.unwrittenDiscarded() != nil {
+		_, err := s.shipWithWatchdog(s.cfg.View())
+		s.logFailure(err)
+	}
 }
 
 // shipWithWatchdog writes one batch with ship. If that takes longer than s.hangsAfter, it logs a
@@ -151,9 +164,50 @@ func (s *Shipper) shipWithWatchdog(view *fsm.View) (more bool, err error) {
 	return more, err
 }
 
-// ship writes one batch of new records, and reports whether there are more.
-func (s *Shipper) ship(view *fsm.View) (more bool, err error) {
-	batch, more := s.next(view)
+// ship writes one batch of new records, and reports whether there are more. The records that a
+// restore has discarded come before those of the current view.
+func (s *Shipper) ship(current *fsm.View) (more bool, err error) {
+	if discarded := s.unwrittenDiscarded(); discarded != nil {
+		_, err := s.shipFrom(discarded, s.nextDiscarded)
+		return true, err
+	}
+	if _, next := current.Era().End(); next != nil {
+		// The state was replaced just now, so the view is outdated.
+		return true, nil
+	}
+	return s.shipFrom(current, s.next)
+}
+
+// unwrittenDiscarded returns the oldest discarded log that has records left to write, or nil. It
+// lets go of the earlier ones.
+func (s *Shipper) unwrittenDiscarded() *fsm.View {
+	for {
+		discarded, next := s.era.End()
+		if next == nil {
+			return nil
+		}
+		if discarded != nil {
+			if batch, _ := s.nextDiscarded(discarded); len(batch) > 0 {
+				return discarded
+			}
+		}
+		s.era = next
+	}
+}
+
+// nextDiscarded is [Shipper.next] for a discarded log. It returns nothing if the file has gone on
+// with another history, as it has when a node with a new disk replays a restore.
+func (s *Shipper) nextDiscarded(view *fsm.View) (lines []audit.Line, more bool) {
+	g := gapAfter(view, *s.last.Load(), view.AuditAnchor())
+	isOtherHistory := g != nil && g.First > g.Last
+	if isOtherHistory && view.Meta().GetRestore().GetNumber() <= s.restores {
+		return nil, false
+	}
+	return s.next(view)
+}
+
+func (s *Shipper) shipFrom(view *fsm.View, next func(*fsm.View) ([]audit.Line, bool)) (more bool, err error) {
+	batch, more := next(view)
 	if len(batch) == 0 {
 		return false, nil
 	}
@@ -166,7 +220,7 @@ func (s *Shipper) ship(view *fsm.View) (more bool, err error) {
 	}
 	if reopened {
 		// The reopened file may end with a different record, so compute the batch again.
-		batch, more = s.next(view)
+		batch, more = next(view)
 		if len(batch) == 0 {
 			return false, nil
 		}
@@ -186,7 +240,8 @@ func (s *Shipper) next(view *fsm.View) (lines []audit.Line, more bool) {
 	last := *s.last.Load()
 	anchor := view.AuditAnchor()
 	head := view.AuditHead()
-	if n := view.Meta().GetRestore().GetNumber(); n > s.restores && last.Seq > 0 {
+	n := view.Meta().GetRestore().GetNumber()
+	if n > s.restores && last.Seq > 0 {
 		lines = append(lines, audit.Line{Gap: &audit.Gap{
 			First: anchor.Seq + 1, Last: anchor.Seq, Anchor: anchor.Hash,
 			Reason: fmt.Sprintf("history replaced by restore %d: "+
@@ -195,7 +250,7 @@ func (s *Shipper) next(view *fsm.View) (lines []audit.Line, more bool) {
 		}})
 		return appendRecords(view, lines, anchor.Seq+1)
 	}
-	if head.Seq < last.Seq {
+	if head.Seq < last.Seq || n < s.restores {
 		// This node is still replaying records that it had applied before its restart.
 		return nil, false
 	}

@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -19,6 +22,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/fsmtest"
 	"github.com/keysteward/keysteward/node/atomicfile"
 	"github.com/keysteward/keysteward/node/sleep"
 	"github.com/keysteward/keysteward/node/test/timetest"
@@ -254,6 +258,8 @@ func TestRecordsAfterARestoreAreWrittenOnce(t *testing.T) {
 	}))
 	s.ship()
 	lines := s.lines(s.path())
+	require.Equal(t, "restore.stage", lines[before].Record.Action, "the last record of the discarded log")
+	before++
 	require.Contains(t, lines[before].Gap.Reason, "history replaced by restore 1")
 	require.EqualValues(t, 1, lines[before+1].Record.Seq)
 	require.Equal(t, "restore.finish", lines[len(lines)-1].Record.Action)
@@ -261,4 +267,109 @@ func TestRecordsAfterARestoreAreWrittenOnce(t *testing.T) {
 	s.Must(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: "n"}))
 	s.ship()
 	require.Len(t, s.lines(s.path()), len(lines)+1, "said once")
+}
+
+// backUp returns a function that restores the present state.
+func (s *stage) backUp() (restore func()) {
+	s.Helper()
+	s.RaiseFeatureLevel()
+	var data bytes.Buffer
+	view := s.Machine.View()
+	_, err := view.WriteTo(&data)
+	require.NoError(s, err)
+	sum := sha256.Sum256(data.Bytes())
+	return func() {
+		id := fmt.Sprint("r", s.spare)
+		s.Must(fsmpb.NewCommand(&fsmpb.StageRestore{RestoreId: id, Data: data.Bytes()}))
+		s.Must(fsmpb.NewCommand(&fsmpb.FinishRestore{
+			RestoreId: id, Sha256: sum[:], Index: view.Meta().GetAppliedIndex(), ClusterId: "c",
+		}))
+		s.Begin()
+	}
+}
+
+// requireDiscardedLogs requires that the lines have each log that a restore has discarded, up to
+// its last record.
+func (s *stage) requireDiscardedLogs(restores int) {
+	s.Helper()
+	var ends, discarded []string
+	var last audit.Head
+	for _, l := range s.lines(s.path()) {
+		if l.Gap != nil {
+			ends = append(ends, last.String())
+		} else if restore, ok := audit.ParseRestore(l.Record.Detail); ok {
+			discarded = append(discarded, restore.ReplacedHead.String())
+		}
+		last = headOf(l)
+	}
+	require.Len(s, discarded, restores)
+	require.Equal(s, discarded, ends)
+}
+
+func TestDiscardedLogIsWrittenFirst(t *testing.T) {
+	t.Parallel()
+	t.Run("two restores before a write", func(t *testing.T) {
+		t.Parallel()
+		s := newStage(t)
+		restore := s.backUp()
+		s.ship()
+		for range 2 {
+			s.change(batchRecords + 1)
+			restore()
+		}
+		s.ship()
+		s.requireDiscardedLogs(2)
+	})
+	t.Run("reader that hangs", func(t *testing.T) {
+		t.Parallel()
+		timetest.Run(t, func(t *testing.T) {
+			s := newStage(t)
+			unread, out := io.Pipe()
+			s.openStream(out)
+			restore := s.backUp()
+			ctx, stop := context.WithCancel(t.Context())
+			var running sync.WaitGroup
+			running.Go(func() { _ = s.shipper.Run(ctx); _ = out.Close() })
+			synctest.Wait()
+			s.change(3)
+			restore()
+			time.AfterFunc(time.Minute, stop)
+			text, err := io.ReadAll(unread)
+			running.Wait()
+			require.NoError(t, errors.Join(err, os.WriteFile(s.path(), text, 0o600)))
+			s.requireDiscardedLogs(1)
+		})
+	})
+	t.Run("node that stops", func(t *testing.T) {
+		t.Parallel()
+		s := newStage(t)
+		restore := s.backUp()
+		s.change(3)
+		restore()
+		ctx, stop := context.WithCancel(t.Context())
+		stop()
+		require.NoError(t, s.shipper.Run(ctx))
+		s.open()
+		s.ship()
+		s.requireDiscardedLogs(1)
+	})
+}
+
+func TestReplayedRestoreRepeatsNoDiscardedLog(t *testing.T) {
+	t.Parallel()
+	live := func(s *stage, afterChanges func()) {
+		restore := s.backUp()
+		s.change(20)
+		afterChanges()
+		restore()
+		s.ship()
+	}
+	s := newStage(t)
+	live(s, s.ship)
+	want := s.lines(s.path())
+	s.State = fsmtest.New("c")
+	s.spare = 0
+	s.open()
+	live(s, s.ship)
+	require.Len(t, s.lines(s.path()), len(want))
 }

@@ -15,8 +15,10 @@
 //     numbers.
 //   - The shipper does not notice if another party truncates the file. "keysteward audit verify"
 //     detects that by comparing the first and last record of the file with the cluster.
-//   - A restore replaces the history. The file then gets a gap line with an empty range (first is
-//     greater than last), followed by all records of the restored state.
+//   - A restore replaces the history. The file first gets the rest of the discarded log, then a gap
+//     line with an empty range (first is greater than last), and then all records of the restored
+//     state. The restore never waits for the file: the discarded log stays in memory until it is
+//     written. If the node dies before that, "keysteward audit verify" reports the loss.
 //   - A node that has applied fewer records than the file contains, as after each start, writes
 //     nothing until it has caught up, unless the state was restored.
 //   - A failure is logged once when it begins and once when it ends, and is retried after 1 to 30

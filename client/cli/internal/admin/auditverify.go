@@ -37,18 +37,20 @@ and recomputes their hashes locally. Exit code 0 only if the chain is intact.
 
 The last line is the head: SEQ:HASH of the newest record. Save it where no node can write,
 and pass it as --head next time. Nothing else detects a chain that was rewritten as a
-whole, or truncated.
+whole, or truncated. A head that the cluster no longer keeps fails as too old, unless a
+file has it. The line before the head says since when no record is missing.
 
 --file verifies files that a node wrote with --audit-file, the oldest first, and compares
 them with the cluster. Verification fails if files are empty, begin after the cluster's
 oldest record, have gaps (--allow-gaps accepts these), or end before its newest record.
 Records of the last 5 seconds, by the clocks of this machine and the leader, and --max-lag
 records may be missing at the end. Without --server or --context only the files are
-verified; a missing end is then detected only by a saved --head.
+verified; a missing end is then detected only by a saved --head. Exact repetitions of
+records are accepted.
 
 A restore discards the cluster's records after the backup, and is shown as a note. Files
-keep them: give those from before and after the restore. A --head that it discarded is
-verified only with these files.
+keep them: give those from before and after the restore, or the discarded records count as
+a gap. A --head that it discarded is verified only with these files.
 
 ` + kit.ExitHelp,
 		Example: `  keysteward audit verify
@@ -66,7 +68,7 @@ verified only with these files.
 	cmd.Flags().StringArrayVar(&f.files, "file", nil, "audit file of a node; repeat for several, the oldest first")
 	cmd.Flags().StringSliceVar(&f.heads, "head", nil, "SEQ:HASH from an earlier verification")
 	cmd.Flags().BoolVar(&f.allowGaps, "allow-gaps", false,
-		"accept files without their first records or with recorded gaps")
+		"accept files without their first records, with recorded gaps, or without what a restore discarded")
 	cmd.Flags().Uint64Var(&f.maxLag, "max-lag", 0,
 		"allow the files to be this many records behind the cluster, as periodic copies are")
 	_ = cmd.MarkFlagFilename("file")
@@ -153,6 +155,9 @@ func auditVerifyTable(g *kit.Grid, r *auditverify.Report, verified bool) {
 			text += fmt.Sprintf("; the cluster's newest is %d", r.Head.Seq)
 		}
 		g.Note("%s", text)
+	}
+	if verified && r.CompleteFrom > 0 {
+		g.Note("the log is complete since %s, from record %d", format.Time(r.CompleteSince), r.CompleteFrom)
 	}
 	if verified {
 		g.Note("head: %s", r.Head)

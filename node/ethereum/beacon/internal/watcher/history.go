@@ -35,7 +35,13 @@ type auditHistory struct {
 	moves map[string][]move
 
 	grants Grants
+	// recipientsOnly saves the work for keys and pauses.
+	recipientsOnly bool
 }
+
+// maxSpans limits the finished pauses of one target, because each record can list a thousand keys.
+// Older pauses are merged.
+const maxSpans = 64
 
 // recipient is a fee recipient of a pool, and the time when it was set. The address is in hex, and
 // empty if validator clients could choose it.
@@ -55,6 +61,7 @@ func (h *auditHistory) read(view *fsm.View) {
 		*h = auditHistory{
 			restore: restore.GetNumber(), began: make(map[string]time.Time), ended: make(map[string][]Span),
 			recipients: make(map[string][]recipient), freed: make(map[string]time.Time), moves: make(map[string][]move),
+			recipientsOnly: h.recipientsOnly,
 		}
 		if restore != nil {
 			h.completeFrom = time.UnixMilli(restore.GetWallMs())
@@ -67,8 +74,12 @@ func (h *auditHistory) read(view *fsm.View) {
 			clear(h.recipients)
 		}
 		h.next = a.GetSeq() + 1
-		if a.GetOutcome() == audit.OutcomeDone {
-			h.add(a, at)
+		isWanted := !h.recipientsOnly || a.GetAction() == audit.ActionPutPool
+		if a.GetOutcome() != audit.OutcomeDone || !isWanted {
+			continue
+		}
+		for one := range view.Unfold(a) {
+			h.add(one, at)
 		}
 	}
 	// A pool's address has no record if it was set before the oldest record, or by a restore.
@@ -87,7 +98,12 @@ func (h *auditHistory) add(a *fsmpb.Audit, at time.Time) {
 		}
 	case auditaction.SigningResume:
 		// If the audit log no longer has the start of this pause, the span starts at the zero time.
-		h.ended[object] = append(h.ended[object], Span{h.began[object], at})
+		spans := h.ended[object]
+		if len(spans) == maxSpans {
+			spans[1].From = spans[0].From
+			spans = spans[1:]
+		}
+		h.ended[object] = append(spans, Span{h.began[object], at})
 		delete(h.began, object)
 	case auditaction.PoolPut:
 		pool, _ := audit.ParsePool(a.GetDetail())
@@ -174,6 +190,7 @@ type RecipientChanges struct{ past auditHistory }
 // Latest returns when each pool last changed its fee recipient, as far as the audit records show
 // it.
 func (r *RecipientChanges) Latest(view *fsm.View, now time.Time) map[string]time.Time {
+	r.past.recipientsOnly = true
 	r.past.read(view)
 	r.past.forgetBefore(now)
 	changes := make(map[string]time.Time)

@@ -229,6 +229,27 @@ func TestMissedDutyHasTheReasonThatHeldThen(t *testing.T) {
 	}
 }
 
+func TestPauseOfListedKeysExcusesTheirDuties(t *testing.T) {
+	t.Parallel()
+	w := newWorking(t)
+	var targets []*fsmpb.PauseTarget
+	for k := range w.View().Keys(nil) {
+		targets = append(targets, fsm.KeyTarget(k.GetPubkey()))
+	}
+	w.work(false)
+	w.Must(fsmpb.NewCommand(&fsmpb.PauseSigning{Targets: targets, Reason: "test"}))
+	w.until(17)
+	w.Must(fsmpb.NewCommand(&fsmpb.ResumeSigning{Targets: targets}))
+	_, isListed := fsm.GroupOf(w.View().AuditBy(w.View().AuditHead().Seq))
+	require.True(t, isListed)
+	w.work(true)
+	w.until(18)
+	pod := w.watcher.Summary().Pods[0]
+	require.EqualValues(t, 4, pod.MissedAttestations)
+	require.Equal(t, WhyPaused, pod.Why)
+	require.Zero(t, pod.Failing)
+}
+
 func TestPoolStopsWithOneEpochIfFourKeysHaveAttested(t *testing.T) {
 	t.Parallel()
 	for keys, stops := range map[uint32]bool{3: false, 4: true} {
