@@ -24,6 +24,13 @@ import (
 // "default"), and the pod default/web.
 type rights struct{ roles, limited, pod string }
 
+// admit reports whether the role may call the route. An auditor may wherever a viewer may, so the
+// tables name auditors only for their further rights.
+func (r rights) admit(role access.Role) bool {
+	asViewer := role == access.RoleAuditor && hasWord(r.roles, "viewer")
+	return asViewer || hasWord(r.roles, string(role))
+}
+
 const (
 	nothing = ""         // denied
 	own     = "own"      // access to their own objects
@@ -87,9 +94,9 @@ var routeRights = map[string]rights{
 	"GET /v1/signing/pauses":                       {"admin operator viewer", shown, nothing},
 	"POST /v1/signing/pause":                       {"admin operator", shown, nothing},
 	"POST /v1/signing/resume":                      {"admin operator", shown, nothing},
-	"GET /v1/keys/{pubkey}/events":                 {"admin", nothing, nothing},
-	"GET /v1/audit":                                {"admin", nothing, nothing},
-	"GET /v1/tokens":                               {"admin", nothing, nothing},
+	"GET /v1/keys/{pubkey}/events":                 {"admin auditor", nothing, nothing},
+	"GET /v1/audit":                                {"admin auditor", nothing, nothing},
+	"GET /v1/tokens":                               {"admin auditor", nothing, nothing},
 	"POST /v1/tokens":                              {"admin", nothing, nothing},
 	"POST /v1/tokens/extend":                       {"admin", nothing, nothing},
 	"DELETE /v1/tokens/{id}":                       {"admin", nothing, nothing},
@@ -180,11 +187,9 @@ var cloudRights = func() map[string]rights {
 	all["POST /v2/dry-run"] = rights{roles: read, limited: shown}
 	all["GET "+cloud+"/termination"] = rights{roles: change, limited: own}
 	all["POST /v2/cluster-providers/{provider}/clusters/{cluster}/move-clouds"] = rights{roles: change}
-	for _, route := range []string{
-		"GET " + cloud + "/tokens", "POST " + cloud + "/tokens", "DELETE " + cloud + "/tokens/{id}",
-	} {
-		all[route] = rights{roles: change, limited: own}
-	}
+	all["GET "+cloud+"/tokens"] = rights{roles: change + " auditor", limited: own}
+	all["POST "+cloud+"/tokens"] = rights{roles: change, limited: own}
+	all["DELETE "+cloud+"/tokens/{id}"] = rights{roles: change, limited: own}
 	const cluster = "/v2/cluster-providers/{provider}/clusters/{cluster}"
 	for one, readers := range map[string]rights{
 		"/v2/controllers/{controller}":        {roles: read},
@@ -240,6 +245,7 @@ func TestEveryRouteForEveryCaller(t *testing.T) {
 	h := newHarness(t, withPods(map[string]podtoken.Pod{
 		"web": {Namespace: "default", Name: "web", UID: "u1"},
 	}))
+	h.node.RaiseFeatureLevel()
 	require.Len(t, routes(), len(routeRights)+len(cloudRights))
 	expired := h.state("expired", access.RoleAdmin, time.Now().Add(-time.Minute))
 	revoked := h.state("revoked", access.RoleAdmin, time.Time{})
@@ -269,7 +275,7 @@ func TestEveryRouteForEveryCaller(t *testing.T) {
 			require.Contains(t, w.Header().Get("WWW-Authenticate"), `Bearer realm="keysteward"`)
 		}
 		for _, role := range tokenRoles {
-			permitted := may.roles == "anyone" || hasWord(may.roles, string(role))
+			permitted := may.roles == "anyone" || may.admit(role)
 			for _, as := range []requestOption{
 				withBearer(h.tokens[role]), withBearer(h.state(string(role), role, time.Now().Add(time.Hour))),
 				withRoleCertificate(role),

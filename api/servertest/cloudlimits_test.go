@@ -20,6 +20,7 @@ import (
 func TestProjectsOfLimitedCallers(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
+	h.node.RaiseFeatureLevel()
 	for _, role := range tokenRoles {
 		mine := h.limitedToken(role, nil, []string{"mine", "other"})
 		both := h.limitedToken(role, []string{"default"}, []string{"mine"})
@@ -30,7 +31,7 @@ func TestProjectsOfLimitedCallers(t *testing.T) {
 			if !under {
 				continue
 			}
-			permitted := hasWord(may.roles, string(role))
+			permitted := may.admit(role)
 			requireDecision(t, permitted && may.limited != nothing, h.callRoute(r, "mine", mine),
 				name+" with a project as "+string(role))
 			requireDecision(t, permitted && may.limited != nothing, h.callRoute(r, "mine", both),
@@ -46,6 +47,7 @@ func TestProjectsOfLimitedCallers(t *testing.T) {
 func TestProjectsGiveNoAccessToKeys(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
+	h.node.RaiseFeatureLevel()
 	for _, role := range tokenRoles {
 		mine := h.limitedToken(role, nil, []string{"default"})
 		for _, r := range routes() {
@@ -54,7 +56,7 @@ func TestProjectsGiveNoAccessToKeys(t *testing.T) {
 			if !listed {
 				continue
 			}
-			openToLimited := hasWord(may.roles, string(role)) && may.limited == shown
+			openToLimited := may.admit(role) && may.limited == shown
 			permitted := may.roles == "anyone" || openToLimited
 			requireDecision(t, permitted, h.callRoute(r, "default", mine), name+" as "+string(role))
 		}

@@ -119,6 +119,21 @@ func TestOIDCUsersGetRolesOfTheFile(t *testing.T) {
 		time.Minute, 100*time.Millisecond)
 }
 
+func TestOIDCGroupCanBeAuditors(t *testing.T) {
+	t.Parallel()
+	o := newOIDCTest(t)
+	o.node.RaiseFeatureLevel()
+	require.NoError(t, os.WriteFile(o.roles, []byte(`{"users":[{"group":"audit","role":"auditor"}]}`), 0o600))
+	users, err := access.OpenUserRoles(o.roles, nil)
+	require.NoError(t, err)
+	o.change(func(c *api.Config) { c.Access.Users = users })
+
+	session := cookiesOf(o.visit(mockoidc.MockUser{Subject: "s-1", Groups: []string{"audit"}}, ""))
+	require.Equal(t, http.StatusOK, o.get("/v1/audit", session).Code)
+	o.visit(mockoidc.MockUser{Subject: "s-2"}, "")
+	require.Contains(t, o.lastDenial(), "with=oidc credential=s-2 ")
+}
+
 func TestFailedOIDCSignInIsExplained(t *testing.T) {
 	t.Parallel()
 	o := newOIDCTest(t)

@@ -75,8 +75,9 @@ func TestSealStatus(t *testing.T) {
 	s := h.keyringStatus()
 	require.EqualValues(t, 1, s.CurrentTerm)
 	require.False(t, s.Sealed)
+	require.NotZero(t, s.Keys[0].Added)
 	require.Equal(t, []wire.SealKey{
-		{ID: ids["a"], Kind: "file", Wraps: true, Nodes: []string{"n2-b"}},
+		{ID: ids["a"], Kind: "file", Wraps: true, Nodes: []string{"n2-b"}, Added: s.Keys[0].Added},
 		{ID: "tpm:0011", Kind: "tpm", Nodes: []string{"n2-b"}},
 	}, s.Keys)
 	h.sealer.seal("the file is gone")

@@ -55,6 +55,8 @@ func TestRevokedTokenIsRejected(t *testing.T) {
 		http.StatusConflict, problem.TokenExists, "")
 
 	list := read[wire.TokenList](t, h.do(access.RoleAdmin, http.MethodGet, "/v1/tokens", ""))
+	require.NotZero(t, list.Tokens[0].LastUsed)
+	created.LastUsed = list.Tokens[0].LastUsed
 	require.Equal(t, []wire.Token{created}, list.Tokens)
 
 	h.node.becomeFollower("node-b", "https://b.example:7400")
