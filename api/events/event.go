@@ -20,12 +20,13 @@ import (
 )
 
 // audience says which callers see an event. A caller that is not limited to namespaces, projects or
-// pools sees every event, except that the audience adminsOnly also requires the admin role.
+// pools sees every event, except that the audience auditReaders also requires the role admin or
+// auditor.
 type audience int
 
 const (
-	// Only admins see the event. This is the default for unknown actions.
-	adminsOnly       audience = iota
+	// Only admins and auditors see the event. This is the default for unknown actions.
+	auditReaders     audience = iota
 	unlimitedCallers          // Only callers with access to the whole cluster see the event.
 	podViewers                // The object is a pod. Callers that see the pod see the event.
 	// The object is a key. [seesKeyEvent] says who sees the event.
@@ -89,7 +90,7 @@ func topicOf(a *fsmpb.Audit) (wire.Area, audience) {
 func callerSees(view *fsm.View, c *access.Caller, a *fsmpb.Audit) bool {
 	_, who := topicOf(a)
 	if !c.Limited() {
-		return who != adminsOnly || c.Role == access.RoleAdmin
+		return who != auditReaders || c.ReadsAudit()
 	}
 	first, remainder, _ := strings.Cut(a.GetObject(), "/")
 	switch who {

@@ -46,7 +46,7 @@ func New(server httpserver.Config, attention func(access.Caller) (leader string,
 // Routes are the operations on events.
 func (s *Service) Routes() []httpserver.Route {
 	readers := httpserver.Access{Rule: access.Readers, Object: httpserver.OwnOnly}
-	auditors := httpserver.Access{Rule: access.Admins}
+	auditors := httpserver.Access{Rule: access.Auditors}
 	return []httpserver.Route{
 		httpserver.NewRoute(http.MethodGet, "/v1/keys/{pubkey}/events", auditors.WithSessions(),
 			httpserver.Reads, listKeyEvents),

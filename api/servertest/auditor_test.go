@@ -2,11 +2,15 @@ package servertest
 
 import (
 	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
@@ -14,9 +18,31 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
+var assignableRoles = append(slices.Clone(tokenRoles), access.RoleAuditor)
+
+// addAuditor raises the feature level, and creates the token for requests with the role auditor.
+func (h *harness) addAuditor() {
+	h.node.RaiseFeatureLevel()
+	h.tokens[access.RoleAuditor] = h.state("the-auditor", access.RoleAuditor, time.Time{})
+}
+
+// withAuditorInFile replaces the token file by one that has only this token, as an auditor's.
+func withAuditorInFile(t *testing.T, sha256 string) func(*api.Config) {
+	t.Helper()
+	text, err := access.TokenFile("eve", access.RoleAuditor, sha256)
+	require.NoError(t, err)
+	path := filepath.Join(t.TempDir(), "tokens.json")
+	require.NoError(t, os.WriteFile(path, text, 0o600))
+	tokens, err := access.OpenTokens(path, nil)
+	require.NoError(t, err)
+	return func(c *api.Config) { c.Access.Tokens = tokens }
+}
+
 func TestAuditorNeedsFeatureLevel13(t *testing.T) {
 	t.Parallel()
-	h := newHarness(t)
+	inFile, hash := access.NewToken()
+	h := newHarness(t, withAuditorInFile(t, hash))
+	h.tokens[access.RoleAdmin] = h.state("the-admin", access.RoleAdmin, time.Time{})
 	h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.SplitLevel}))
 	token, body := newToken(t, func(b *wire.NewToken) {
 		*b = wire.NewToken{Name: "eve", Role: wire.TokenRoleAuditor, Sha256: b.Sha256}
@@ -24,22 +50,23 @@ func TestAuditorNeedsFeatureLevel13(t *testing.T) {
 	const why = "the role auditor needs feature level 13, the cluster has 12: upgrade all members"
 	w := h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens", body)
 	require.Contains(t, requireProblem(t, w, http.StatusConflict, problem.FeatureLevel, "").Detail, why)
-	configured := []requestOption{withBearer(h.tokens[access.RoleAuditor]), withRoleCertificate(access.RoleAuditor)}
+	configured := []requestOption{withBearer(inFile), withRoleCertificate(access.RoleAuditor)}
 	for _, as := range configured {
-		require.Contains(t, requireProblem(t, h.get("/v1/audit", as), 409, problem.FeatureLevel, "").Detail, why)
+		w := h.do("", http.MethodGet, "/v1/audit", "", as)
+		require.Contains(t, requireProblem(t, w, http.StatusConflict, problem.FeatureLevel, "").Detail, why)
 	}
 
 	h.node.RaiseFeatureLevel()
 	read[wire.Token](t, h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens", body))
 	for _, as := range append(configured, withBearer(token)) {
-		require.NotEmpty(t, read[wire.AuditPage](t, h.get("/v1/audit", as)).Records)
+		require.NotEmpty(t, read[wire.AuditPage](t, h.do("", http.MethodGet, "/v1/audit", "", as)).Records)
 	}
 }
 
 func TestAuditorSeesWhatAdminsSee(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.node.RaiseFeatureLevel()
+	h.addAuditor()
 	h.assignKeys("web", "u1", 1)
 	limited := withBearer(h.state("limited", access.RoleAuditor, time.Time{}, "default"))
 	auditor := withBearer(h.tokens[access.RoleAuditor])
@@ -57,7 +84,7 @@ func TestAuditorSeesWhatAdminsSee(t *testing.T) {
 func TestAuditorCannotSign(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
-	h.node.RaiseFeatureLevel()
+	h.addAuditor()
 	forPod := func(r *http.Request) { r.SetBasicAuth("u1", h.tokens[access.RoleAuditor]) }
 	require.ErrorContains(t, h.askSigner(forPod), "has the role auditor, which does not permit this")
 	require.NoError(t, h.askSigner(withRoleCertificate(access.RoleAuditor)), "it may list keys, like a viewer")

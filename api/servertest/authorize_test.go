@@ -65,6 +65,7 @@ var routeRights = map[string]rights{
 	"POST /v1/keys/import":                         {"admin", nothing, nothing},
 	"POST /v1/keys/import-history":                 {"admin operator", nothing, nothing},
 	"POST /v1/keys/export":                         {"admin", nothing, nothing},
+	"POST /v1/keys/erase":                          {"admin", nothing, nothing},
 	"POST /v1/keys/confirm-chain":                  {"admin", nothing, nothing},
 	"POST /v1/keys/missing-deposits":               {"admin", nothing, nothing},
 	"POST /v1/keys/export-history":                 {"admin operator", nothing, nothing},
@@ -245,7 +246,7 @@ func TestEveryRouteForEveryCaller(t *testing.T) {
 	h := newHarness(t, withPods(map[string]podtoken.Pod{
 		"web": {Namespace: "default", Name: "web", UID: "u1"},
 	}))
-	h.node.RaiseFeatureLevel()
+	h.addAuditor()
 	require.Len(t, routes(), len(routeRights)+len(cloudRights))
 	expired := h.state("expired", access.RoleAdmin, time.Now().Add(-time.Minute))
 	revoked := h.state("revoked", access.RoleAdmin, time.Time{})
@@ -274,7 +275,7 @@ func TestEveryRouteForEveryCaller(t *testing.T) {
 			requireProblem(t, w, http.StatusUnauthorized, problem.Unauthenticated, "")
 			require.Contains(t, w.Header().Get("WWW-Authenticate"), `Bearer realm="keysteward"`)
 		}
-		for _, role := range tokenRoles {
+		for _, role := range assignableRoles {
 			permitted := may.roles == "anyone" || may.admit(role)
 			for _, as := range []requestOption{
 				withBearer(h.tokens[role]), withBearer(h.state(string(role), role, time.Now().Add(time.Hour))),

@@ -21,7 +21,7 @@ func TestProjectsOfLimitedCallers(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.node.RaiseFeatureLevel()
-	for _, role := range tokenRoles {
+	for _, role := range assignableRoles {
 		mine := h.limitedToken(role, nil, []string{"mine", "other"})
 		both := h.limitedToken(role, []string{"default"}, []string{"mine"})
 		elsewhere := h.limitedToken(role, []string{"default", "mine"}, nil)
@@ -48,7 +48,7 @@ func TestProjectsGiveNoAccessToKeys(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.node.RaiseFeatureLevel()
-	for _, role := range tokenRoles {
+	for _, role := range assignableRoles {
 		mine := h.limitedToken(role, nil, []string{"default"})
 		for _, r := range routes() {
 			name := r.Method + " " + r.Path
