@@ -94,5 +94,6 @@ func (s *Shipped) historyBefore(r restore) (before *history) {
 }
 
 func (r restore) gap(first, last uint64, why string) []audit.Gap {
-	return []audit.Gap{{First: first, Last: last, Reason: fmt.Sprintf("restore %d discarded them, and %s", r.number, why)}}
+	reason := fmt.Sprintf("restore %d discarded them, and %s", r.number, why)
+	return []audit.Gap{{First: first, Last: last, Reason: reason}}
 }

@@ -65,7 +65,8 @@ func TestAuditVerify(t *testing.T) {
 	require.Equal(t, said{
 		0,
 		"10 records of the cluster verified, from 1 to 10\n" +
-			"10 records of files verified, from 1 to 10; the cluster's newest is 10\nhead: " +
+			"10 records of files verified, from 1 to 10; the cluster's newest is 10\n" +
+			"the log is complete since 2030-01-02T03:04:06Z, from record 1\nhead: " +
 			log.Head().String() + "\n", "",
 	}, got)
 	var report auditverify.Report
@@ -126,13 +127,13 @@ func TestAuditVerifyDetectsTruncatedFiles(t *testing.T) {
 			sh,
 			[]string{"--allow-gaps", "--file", without(9, 0)},
 			0,
-			"14 records of files verified, from 10 to 23; the cluster's newest is 23\nhead: ", "",
+			"14 records of files verified, from 10 to 23; the cluster's newest is 23\nthe log is complete", "",
 		},
 		"empty": {sh, []string{"--file", without(23, 0)}, ExitFailure, "", "the file is empty"},
 		"alone, end": {
 			shell{},
 			[]string{"--file", without(0, 8)},
-			0, "records after 15 may be missing\n15 records of files verified, from 1 to 15\nhead: 15:",
+			0, "records after 15 may be missing\n15 records of files verified, from 1 to 15\nthe log is complete",
 			"",
 		},
 		"alone, noted": {
