@@ -75,7 +75,8 @@ func TestAuditVerify(t *testing.T) {
 
 	alone := shell{}
 	require.Equal(t, said{0, "note: not compared with a cluster: records after 10 may be missing\n" +
-		"10 records of files verified, from 1 to 10\nhead: " + log.Head().String() + "\n", ""},
+		"10 records of files verified, from 1 to 10\n" +
+		"the log is complete since 2030-01-02T03:04:06Z, from record 1\nhead: " + log.Head().String() + "\n", ""},
 		alone.run(t, "audit", "verify", "--file", file))
 	require.Equal(t, ExitUsage, alone.run(t, "audit", "verify").code, "nothing to verify")
 	require.Equal(t, ExitUsage, sh.run(t, "audit", "verify", "--head", "12").code)
