@@ -358,7 +358,7 @@ paths:
       operationId: listKeyEvents
       tags: [audit]
       summary: List the events of a key
-      description: "The records of `GET /v1/audit?key=` in words. Roles: admin."
+      description: "The records of `GET /v1/audit?key=` in words. Roles: admin, auditor."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:

@@ -98,6 +98,7 @@ var pluralHeadings = map[string]string{
 	sentences[auditaction.KeyImport]:         "%d keys were imported",
 	sentences[auditaction.KeyAdopt]:          "%d keys were adopted",
 	sentences[auditaction.KeyExport]:         "%d keys were exported",
+	sentences[auditaction.KeyErase]:          "The secrets of %d keys were erased",
 	sentences[auditaction.KeyFree]:           "%d keys became free",
 	sentences[auditaction.KeyMove]:           "%d keys moved to another pool",
 	sentences[auditaction.KeyRetire]:         "%d keys were retired",

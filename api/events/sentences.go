@@ -68,6 +68,7 @@ var sentences = map[auditaction.Action]string{
 	auditaction.KeyAdopt:        "Key {object} was adopted",
 	auditaction.KeyCredentials:  "Key {object} got a withdrawal address on the chain",
 	auditaction.KeyDepositFound: "A deposit for key {object} was found on the chain",
+	auditaction.KeyErase:        "The secret of key {object} was erased",
 	auditaction.KeyExit:         "An exit was signed for key {object}",
 	auditaction.KeyExport:       "Key {object} was exported",
 	auditaction.KeyFree:         "Key {object} became free",

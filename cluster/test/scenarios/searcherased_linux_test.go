@@ -66,7 +66,8 @@ func TestErasedSecretIsFoundNowhere(t *testing.T) {
 
 	r.must("keys", "confirm-stopped", "--all-imported", "--without-deposit")
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		out, err := r.keysteward(t, "keys", "export", r.erased.String(), "--out", r.Path("left"), "--layout", "teku", "--yes")
+		out, err := r.keysteward(t, "keys", "export", r.erased.String(),
+			"--out", r.Path("left"), "--layout", "teku", "--yes")
 		require.NoError(c, err, out)
 	}, patience, pollTime)
 	r.must("keys", "erase", r.erased.String(), "--keystores-opened", "--yes")

@@ -89,7 +89,7 @@ func (s *Store) Secrets(ctx context.Context, keys []*fsmpb.Key) (secrets []*vali
 
 func (s *Store) decryptImported(k *fsmpb.Key) (*validator.SecretKey, error) {
 	if fsm.IsErased(k) {
-		return nil, fmt.Errorf("the secret of key 0x%x was erased", k.GetPubkey())
+		return nil, fmt.Errorf("%w: the secret of key 0x%x was erased", seal.ErrOpen, k.GetPubkey())
 	}
 	ring, err := s.sealer.Keyring(s.node.View())
 	if err != nil {
