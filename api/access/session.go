@@ -166,8 +166,8 @@ func (g *Gate) callerOfPerson(u User, remote string) (Caller, error) {
 			problem.New(problem.Forbidden, "%s is suspended: ask %s", u.name(), cmp.Or(g.cfg.Contact, "an admin")))
 	}
 	if u.ResumeStamp < state.ResumeStamp(u.Address(), u.Subject) {
-		return Caller{}, g.denyCaller(u.withoutRole(), remote, "ended-session", challengeProblem(`, error="invalid_token"`,
-			"a suspension ended the session of "+u.name()))
+		return Caller{}, g.denyCaller(u.withoutRole(), remote, "ended-session",
+			challengeProblem(`, error="invalid_token"`, "a suspension ended the session of "+u.name()))
 	}
 	if caller, found := g.cfg.Users.lookup(u); found {
 		g.addresses.record(u, failpoint.Now())

@@ -80,7 +80,8 @@ func (s *Server) sendRecord(ctx context.Context, address string, cmd *fsmpb.Comm
 	if err != nil {
 		return fmt.Errorf("encode the record: %w", err)
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+RecordPath, bytes.NewReader(body))
+	url := "http://" + address + RecordPath
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
 	if err != nil {
 		return fmt.Errorf("send the record to %s: %w", address, err)
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/keysteward/keysteward/api/access"
@@ -141,9 +142,7 @@ func (s *Service) Routes() []httpserver.Route {
 	changers := httpserver.Access{Rule: access.Changers}
 	readers := httpserver.Access{Rule: access.Readers}
 	clusterReaders := httpserver.Access{
-		Rule: access.Rule{Roles: []access.Role{
-			access.RoleAdmin, access.RoleOperator, access.RoleAuditor, access.RoleViewer, access.RolePod, access.RoleUser,
-		}},
+		Rule:   access.Rule{Roles: slices.Concat(access.Readers.Roles, []access.Role{access.RolePod, access.RoleUser})},
 		Object: httpserver.OwnOnly,
 	}
 	restoreParams := []string{"replaceCluster", "forceOlder", "dryRun", "keepRemovedKeks"}

@@ -93,7 +93,9 @@ func (v *viewRequest) timelineOf(k *fsmpb.Key) activityList {
 		return v.keyHistory(k)
 	}
 	list := activityList{
-		Notes:   []string{"Only admins and auditors without limits see the whole timeline, with the pods that had this key."},
+		Notes: []string{
+			"Only admins and auditors without limits see the whole timeline, with the pods that had this key.",
+		},
 		request: v,
 	}
 	list.Events, list.Next = events.List(v.state, v.call.Caller,

@@ -127,7 +127,9 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, holder access.Hold
 
 func attemptOf(r *http.Request, holder access.Holder) access.Attempt {
 	method, route, _ := strings.Cut(r.Pattern, " ")
-	return access.Attempt{RequestID: r.Header.Get("X-Request-Id"), Method: method, Route: route, Caller: holder.Caller()}
+	return access.Attempt{
+		RequestID: r.Header.Get("X-Request-Id"), Method: method, Route: route, Caller: holder.Caller(),
+	}
 }
 
 func answerFailure(w http.ResponseWriter, status int, reason string, err error) {

@@ -14,11 +14,11 @@ func TestDocumentHasTheRolesOfTheRoutes(t *testing.T) {
 func TestRolesAreCorrected(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ path, written, want string }{
-		"missing role":     {"/v1/keys", "Roles: admin.", "Roles: admin, operator, viewer."},
-		"extra role":       {"/v1/audit", "Roles: admin,\n        viewer. More.", "Roles: admin. More."},
-		"remark":           {"/v1/audit", "Roles: pod, without limits.", "Roles: admin, without limits."},
-		"line break":       {"/v1/audit", "Roles:\n        admin.", "Roles:\n        admin."},
-		"no list":          {"/v1/audit", "Roles: those of another.", "Roles: those of another."},
+		"missing role":     {"/v1/keys", "Roles: admin.", "Roles: admin, operator, auditor, viewer."},
+		"extra role":       {"/v1/seed", "Roles: admin,\n        viewer. More.", "Roles: admin. More."},
+		"remark":           {"/v1/seed", "Roles: pod, without limits.", "Roles: admin, without limits."},
+		"line break":       {"/v1/seed", "Roles:\n        admin.", "Roles:\n        admin."},
+		"no list":          {"/v1/seed", "Roles: those of another.", "Roles: those of another."},
 		"route is missing": {"/v1/new", "Roles: pod.", "Roles: pod."},
 	} {
 		t.Run(name, func(t *testing.T) {
