@@ -83,8 +83,10 @@ func newImportingWorld(h *harness) *alarmWorld {
 		c.Overview = overview.Config{Reports: reports, Genesis: w.genesis, Epoch: simEpoch}
 		c.Validators.Queued = func(key []byte) (beacon.QueuePlace, bool) { return w.watcher.Load().Queued(key) }
 	})
+	// The watcher's timers, the reports and the steps of a slot must not race with each other.
+	h.advance(time.Millisecond)
 	h.collectReports()
-	h.advance(time.Millisecond) // The steps of a slot must not race with the watcher's timers.
+	h.advance(time.Millisecond)
 	w.setAddress(poolAddress)
 	w.join("a")
 	w.run(2)

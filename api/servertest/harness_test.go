@@ -65,6 +65,8 @@ type harness struct {
 	visits  int
 	// stopReports is nil unless collectReports was called.
 	stopReports func()
+	// record is nil unless the test runs as a scene of [TestAttentionItemsAsRecorded].
+	record *attentionRecord
 }
 
 func newHarness(t *testing.T, change ...func(*api.Config)) *harness {
@@ -75,6 +77,7 @@ func newHarness(t *testing.T, change ...func(*api.Config)) *harness {
 		tokens: make(map[access.Role]string),
 		log:    &logtest.Log{},
 		remote: "192.0.2.1:1234",
+		record: newAttentionRecord(t),
 	}
 	h.sealer = &fakeSealer{Sealer: apitest.Sealer{Propose: h.node.Propose, Seed: testSeed()}}
 	h.cfg = api.Config{
@@ -131,6 +134,9 @@ func (h *harness) tokenFile() *access.Tokens {
 		h.tokens[role] = token
 		entries = append(entries, map[string]any{"name": "the-" + string(role), "role": role, "sha256": hash})
 	}
+	if h.record != nil {
+		entries = append(entries, h.record.tokenEntries()...)
+	}
 	data, err := json.Marshal(map[string]any{"tokens": entries})
 	require.NoError(h, err)
 	path := filepath.Join(h.TempDir(), "tokens.json")
@@ -178,6 +184,9 @@ func (h *harness) do(
 	h.server.Handler().ServeHTTP(w, r)
 	if w.Code != clientGone {
 		requireConforms(h.T, r, w)
+	}
+	if h.record != nil && slices.Contains(attentionPaths, r.URL.Path) {
+		h.record.observe(h)
 	}
 	return w
 }

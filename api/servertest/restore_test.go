@@ -22,7 +22,7 @@ import (
 )
 
 // restored restores the node's own state as from a backup, and begins a session.
-func (n *fakeNode) restored() {
+func (n *fakeNode) restored(removedKEKs ...string) {
 	var b bytes.Buffer
 	view := n.View()
 	if _, err := view.WriteTo(&b); err != nil {
@@ -34,12 +34,13 @@ func (n *fakeNode) restored() {
 	n.Must(&fsmpb.Command{
 		Caller: &fsmpb.Caller{Name: "the-admin", Role: "admin"}, WallMs: time.Now().UnixMilli(),
 		Body: fsmpb.BodyOf(&fsmpb.FinishRestore{
-			RestoreId:  "r",
-			Sha256:     sum[:],
-			Index:      view.Meta().GetAppliedIndex(),
-			ClusterId:  "cluster-1",
-			Force:      true,
-			MadeWallMs: 1000,
+			RestoreId:   "r",
+			Sha256:      sum[:],
+			Index:       view.Meta().GetAppliedIndex(),
+			ClusterId:   "cluster-1",
+			Force:       true,
+			MadeWallMs:  1000,
+			RemovedKeks: removedKEKs,
 		}),
 	})
 	n.Must(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: "node-a"}))
