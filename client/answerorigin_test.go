@@ -37,7 +37,7 @@ func (a fixedAnswer) client(t *testing.T) (*Client, *clienttest.Cluster) {
 	return c, cluster
 }
 
-func TestRefusalCountsOnlyIfItIsKnownToBeKeystewards(t *testing.T) {
+func TestRefusalCountsOnlyIfKeystewardSentIt(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		cluster, fields string
@@ -56,7 +56,7 @@ func TestRefusalCountsOnlyIfItIsKnownToBeKeystewards(t *testing.T) {
 	}
 }
 
-func TestKubeconfigIsPendingIfTheAnswerNamesAClusterOrAStep(t *testing.T) {
+func TestKubeconfigIsPendingOnlyWithAClusterOrStep(t *testing.T) {
 	t.Parallel()
 	for _, answer := range []fixedAnswer{
 		{http.StatusAccepted, "c", `{}`},
@@ -78,7 +78,7 @@ func TestWrongKubeconfigOfAClusterIsNotBlamedOnAGateway(t *testing.T) {
 }
 
 // The second request would return a watermark instead of the exact history.
-func TestExportIsRepeatedWithoutItsIDOnlyIfKeystewardRejectsTheRequest(t *testing.T) {
+func TestExportOmitsItsIDOnlyAfterARejection(t *testing.T) {
 	t.Parallel()
 	for answer, requests := range map[fixedAnswer]int{
 		{http.StatusBadRequest, "c", `{"type":"invalid-field"}`}: 2,
@@ -117,7 +117,7 @@ func TestOutcomeIsUnknownOnlyIfAChangeMayHaveBeenMade(t *testing.T) {
 	}
 }
 
-func TestErrorOfAGatewayKeepsTheMeaningThatItHasAlready(t *testing.T) {
+func TestGatewayErrorKeepsItsMeaning(t *testing.T) {
 	t.Parallel()
 	for _, meaning := range []error{ErrUnavailable, ErrOutcomeUnknown} {
 		err := fmt.Errorf("%w: %w", meaning, &Problem{Type: typeBlank})
@@ -126,7 +126,7 @@ func TestErrorOfAGatewayKeepsTheMeaningThatItHasAlready(t *testing.T) {
 	}
 }
 
-func TestOnlyALastingErrorOfTheCallerRefusesAnAllocation(t *testing.T) {
+func TestAllocationIsRefusedOnlyByAPermanentError(t *testing.T) {
 	t.Parallel()
 	for status, refused := range map[int]bool{
 		http.StatusForbidden:         true,

@@ -19,7 +19,7 @@ import (
 )
 
 // A renewed certificate is used from the next connection on. TLS below 1.3 is rejected.
-func TestClientCertificate(t *testing.T) {
+func TestClientCertificateIsReloaded(t *testing.T) {
 	t.Parallel()
 	folder, err := pki.InitFolder(t.TempDir(), nil, time.Hour, time.Now())
 	require.NoError(t, err)

@@ -134,7 +134,7 @@ func TestCreateAndDeleteAfterLostAnswers(t *testing.T) {
 	}
 }
 
-func TestCreateExisting(t *testing.T) {
+func TestCreatingAnExistingObjectFails(t *testing.T) {
 	t.Parallel()
 	c, _ := connect(t, clienttest.Start(t, 1))
 	describe(t, c)
@@ -144,7 +144,7 @@ func TestCreateExisting(t *testing.T) {
 }
 
 // Each action starts once, also if its answer is lost, before or after it started.
-func TestActionsStartOnce(t *testing.T) {
+func TestCloudActionsStartOnce(t *testing.T) {
 	t.Parallel()
 	for _, action := range []CloudAction{Instantiate, Update, RotateKey, Terminate} {
 		for _, taken := range []bool{true, false} {
@@ -172,7 +172,7 @@ func TestActionsStartOnce(t *testing.T) {
 	}
 }
 
-func TestRejectedActions(t *testing.T) {
+func TestRejectedCloudActions(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	c, clock := connect(t, cluster)
@@ -270,7 +270,7 @@ func TestAwaitKubeconfig(t *testing.T) {
 }
 
 // An empty answer, or one that is not YAML, is not a kubeconfig.
-func TestEmptyKubeconfig(t *testing.T) {
+func TestEmptyKubeconfigIsRejected(t *testing.T) {
 	t.Parallel()
 	for media, body := range map[string]string{
 		"application/yaml": "",

@@ -15,7 +15,7 @@ func knowsLags(cluster wire.Cluster) bool {
 	return !slices.ContainsFunc(cluster.Nodes, func(n wire.Node) bool { return n.Lag < 0 })
 }
 
-func TestClusterOfLeader(t *testing.T) {
+func TestClusterStatusComesFromTheLeader(t *testing.T) {
 	t.Parallel()
 	for leader := range 3 {
 		cluster := clienttest.Start(t, 3)
@@ -29,7 +29,7 @@ func TestClusterOfLeader(t *testing.T) {
 }
 
 // If the leader is not reachable or not trusted, the follower's answer is returned.
-func TestClusterWithoutLeadersAnswer(t *testing.T) {
+func TestClusterStatusWithoutTheLeader(t *testing.T) {
 	t.Parallel()
 	for name, spoil := range map[string]func(*clienttest.Cluster){
 		"no leader":     func(c *clienttest.Cluster) { c.Lead(-1) },
@@ -136,7 +136,7 @@ func answering(node int, value any) func(int, http.ResponseWriter, *http.Request
 }
 
 // Each member reports its own index; unreachable ones are omitted.
-func TestClusterOfAll(t *testing.T) {
+func TestClusterStatusOfAllNodes(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 4)
 	cluster.DepositEvents = map[int]wire.DepositEvents{

@@ -115,7 +115,7 @@ func TestTokenFileIsReadForEveryRequest(t *testing.T) {
 	require.ErrorIs(t, err, ErrToken)
 }
 
-func TestTLS(t *testing.T) {
+func TestTLSVerifiesTheServer(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.StartTLS(t, 1)
 

@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/client/clienttest"
 )
 
-func TestFollowContinuesOnAnotherMember(t *testing.T) {
+func TestEventStreamContinuesOnAnotherMember(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 3)
 	var revoked atomic.Bool

@@ -55,7 +55,7 @@ func TestErrorOfAGatewayIsAnOutage(t *testing.T) {
 	}
 }
 
-func TestAcceptanceByAGatewayIsNoPendingKubeconfig(t *testing.T) {
+func TestGatewayStatus202IsNoPendingKubeconfig(t *testing.T) {
 	t.Parallel()
 	c, _ := connect(t, behindGateway(t, 1<<30, http.StatusAccepted, "{}"))
 	_, err := c.Kubeconfig(t.Context(), KubeconfigOptions{Project: "p", Cloud: "c"})
@@ -75,7 +75,7 @@ func TestPodOutlastsTheErrorsOfAGateway(t *testing.T) {
 	require.True(t, IsType(err, TypeLeasesOff), "the cluster has the last word: %v", err)
 }
 
-func TestOutcomeOfAskingForASerialIsNeverUnknown(t *testing.T) {
+func TestCertificateSerialRequestHasAKnownOutcome(t *testing.T) {
 	t.Parallel()
 	for name, fail := range map[string]func(http.ResponseWriter){
 		"bad gateway": func(w http.ResponseWriter) { w.WriteHeader(http.StatusBadGateway) },

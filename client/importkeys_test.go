@@ -103,7 +103,7 @@ func TestImportWhenTheLeaderAlwaysChanges(t *testing.T) {
 }
 
 // The results of the first batch are returned when the second one fails.
-func TestInterruptedImport(t *testing.T) {
+func TestInterruptedImportReturnsFinishedBatches(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	var n atomic.Int32
@@ -213,7 +213,7 @@ func TestConfirmStoppedAfterLostAnswer(t *testing.T) {
 	require.Equal(t, int32(2), n.Load())
 }
 
-func TestAllKeys(t *testing.T) {
+func TestAllKeysListsEveryKey(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	cluster.PageSize = 2

@@ -20,7 +20,7 @@ func writeJSON(w http.ResponseWriter, value any) {
 	}
 }
 
-func TestPages(t *testing.T) {
+func TestPaginationListsEachObjectOnce(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 2)
 	cluster.PageSize = 3
@@ -67,7 +67,7 @@ func TestPages(t *testing.T) {
 	require.True(t, IsType(err, TypeNotFound))
 }
 
-func TestRepeatedPages(t *testing.T) {
+func TestPaginationStopsAtARepeatedPage(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	cluster.Intercept = func(_ int, w http.ResponseWriter, _ *http.Request) bool {
@@ -83,7 +83,7 @@ func TestRepeatedPages(t *testing.T) {
 	require.Len(t, cluster.Requests(), 2)
 }
 
-func TestErrorEndsPages(t *testing.T) {
+func TestPaginationStopsAtAnError(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	c, _ := connect(t, cluster, func(config *Config) { config.Token = "wrong" })
@@ -139,7 +139,7 @@ func TestReadyWithUnreadyServers(t *testing.T) {
 	require.Empty(t, clock.pauses())
 }
 
-func TestSeed(t *testing.T) {
+func TestSeedIsEncryptedAndInstalled(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	c, _ := connect(t, cluster)
@@ -161,7 +161,7 @@ func TestSeed(t *testing.T) {
 }
 
 // Valid names are those of Kubernetes, and cannot change the path of a request.
-func TestNames(t *testing.T) {
+func TestNamesFollowKubernetesRules(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		name := rapid.StringMatching(`[a-z0-9.\-/%A-Z ]{0,80}`).Draw(t, "name")

@@ -19,7 +19,7 @@ import (
 	"github.com/keysteward/keysteward/client/clienttest"
 )
 
-func TestFollowsTheLeader(t *testing.T) {
+func TestRedirectToTheLeaderIsFollowed(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 3)
 	cluster.Lead(2)
@@ -55,7 +55,7 @@ func TestRedirectKeepsQueryAndBody(t *testing.T) {
 func beyondLoopback(url string) string { return strings.Replace(url, "127.0.0.1", "0.0.0.0", 1) }
 
 // Neither an unknown server, nor one that only itself lists as a member, receives credentials.
-func TestHostileRedirects(t *testing.T) {
+func TestRedirectSendsNoCredentialsToUnknownServers(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name     string
@@ -127,7 +127,7 @@ func TestMemberListOfUntrustedServerIsIgnored(t *testing.T) {
 	require.NotEmpty(t, stranger.Requests())
 }
 
-func TestNeverFromHTTPSToHTTP(t *testing.T) {
+func TestRedirectFromHTTPSToHTTPIsRefused(t *testing.T) {
 	t.Parallel()
 	plain := clienttest.Start(t, 1)
 	cluster := clienttest.StartTLS(t, 1)
@@ -219,7 +219,7 @@ func throughTunnel(t *testing.T, leader string, forwards bool) (*Client, *atomic
 	return c, &redirects
 }
 
-func TestAsksToForwardIfRedirectFails(t *testing.T) {
+func TestFailedRedirectFallsBackToForwarding(t *testing.T) {
 	t.Parallel()
 	for name, leader := range map[string]string{
 		"unreachable": "https://leader.invalid",

@@ -58,7 +58,7 @@ func clientOfCanned(t *testing.T, servers ...*canned) *Client {
 	return c
 }
 
-func TestRefusalThatMayBeOneServersOwnIsTriedAtTheOthers(t *testing.T) {
+func TestServerSpecificRefusalIsRetriedElsewhere(t *testing.T) {
 	t.Parallel()
 	const (
 		get  = http.MethodGet
@@ -88,7 +88,7 @@ func TestRefusalThatMayBeOneServersOwnIsTriedAtTheOthers(t *testing.T) {
 	}
 }
 
-func TestRefusalOfAllServersIsNotAskedAroundAgain(t *testing.T) {
+func TestUnanimousRefusalSparesTheOtherServers(t *testing.T) {
 	t.Parallel()
 	first := says("own", 401)
 	second := says("own", 401)

@@ -75,7 +75,7 @@ func TestRetriesTemporaryErrors(t *testing.T) {
 	}
 }
 
-func TestHonoursRetryAfter(t *testing.T) {
+func TestRetryAfterIsHonored(t *testing.T) {
 	t.Parallel()
 	for header, want := range map[string]time.Duration{"7": 7 * time.Second, "86400": maxRetryAfter} {
 		cluster := clienttest.Start(t, 1)
@@ -201,7 +201,7 @@ func cut(cluster *clienttest.Cluster, method string, n int32) {
 	}
 }
 
-func TestLostAnswers(t *testing.T) {
+func TestLostAnswersAreRetriedSafely(t *testing.T) {
 	t.Parallel()
 	t.Run("an allocation is requested again", func(t *testing.T) {
 		t.Parallel()
@@ -268,7 +268,7 @@ func TestContextEndsRetries(t *testing.T) {
 	require.Len(t, clock.pauses(), 4)
 }
 
-func TestSlowServer(t *testing.T) {
+func TestSlowServerIsSkipped(t *testing.T) {
 	t.Parallel()
 	porttest.InVirtualTime(t, func(t *testing.T) {
 		cluster := clienttest.Start(t, 2)

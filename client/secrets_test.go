@@ -84,7 +84,7 @@ func TestAllocateKeysChecksRequests(t *testing.T) {
 }
 
 // An answer with any difference is rejected as a whole.
-func TestUntrustworthyAnswers(t *testing.T) {
+func TestAllocationRejectsInconsistentAnswers(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name   string

@@ -87,7 +87,7 @@ func TestSlowAnswersArrive(t *testing.T) {
 	})
 }
 
-func TestRequestThatMustNotBeRepeatedWaitsForASilentServer(t *testing.T) {
+func TestUnrepeatableRequestWaitsForASilentServer(t *testing.T) {
 	t.Parallel()
 	porttest.InVirtualTime(t, func(t *testing.T) {
 		cluster := clienttest.Start(t, 2)

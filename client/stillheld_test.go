@@ -162,7 +162,7 @@ func TestKeysRetiredWhileTheCallerWaits(t *testing.T) {
 	require.Equal(t, []validator.PublicKey{retiredKey}, set.Retired.Ended)
 }
 
-func TestErrRefused(t *testing.T) {
+func TestErrRefusedMarksAFinalRefusal(t *testing.T) {
 	t.Parallel()
 	for status, definite := range map[int]bool{
 		400: true, 401: true, 403: true, 404: true, 422: true, 408: false, 429: false, 500: false, 503: false,

@@ -45,7 +45,7 @@ func pace(r *http.Request, d time.Duration) {
 }
 
 // A stream has no time limit while data moves.
-func TestSlowStream(t *testing.T) {
+func TestSlowStreamHasNoTimeLimit(t *testing.T) {
 	t.Parallel()
 	porttest.InVirtualTime(t, func(t *testing.T) {
 		var asked atomic.Int32
@@ -69,7 +69,7 @@ func TestSlowStream(t *testing.T) {
 }
 
 // A stalled stream starts over.
-func TestStalledStream(t *testing.T) {
+func TestStalledStreamStartsOver(t *testing.T) {
 	t.Parallel()
 	porttest.InVirtualTime(t, func(t *testing.T) {
 		var asked atomic.Int32

@@ -64,7 +64,7 @@ func TestLeaseIsRenewedAfterAnswersOfAWrongPort(t *testing.T) {
 	}
 }
 
-func TestNoOtherErrorOfAGatewayCountsAsAWrongPort(t *testing.T) {
+func TestOtherGatewayErrorsAreNoWrongPort(t *testing.T) {
 	t.Parallel()
 	bodies := append([]string{`{"code":404,"message":"no route"}`}, gatewayBodies...)
 	for _, status := range []int{400, 403, 404, 500, 502, 503} {
@@ -76,7 +76,7 @@ func TestNoOtherErrorOfAGatewayCountsAsAWrongPort(t *testing.T) {
 	}
 }
 
-func TestGatewayThatForgetsTLSIsAnOutage(t *testing.T) {
+func TestGatewayWithoutTLSIsAnOutage(t *testing.T) {
 	t.Parallel()
 	answer := wrongPorts["Go"]
 	require.NoError(t, checkPort(&url.URL{Scheme: "https"}, answer.status, []byte(answer.body)))

@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestActsAreOnRecord(t *testing.T) {
+func TestRecordActWritesAnAuditRecord(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	before := r.View().Meta().GetNextAudit()
@@ -28,8 +28,8 @@ func TestActsAreOnRecord(t *testing.T) {
 	require.NoError(t, r.View().Check(), "the chain")
 }
 
-// A node of the previous version would stop.
-func TestActsNeedTheFeatureLevel(t *testing.T) {
+// A node of the previous version would stop at this command, which it does not know.
+func TestRecordActNeedsItsFeatureLevel(t *testing.T) {
 	t.Parallel()
 	r := &replica{StateMachine: New(), t: t, term: 1}
 	r.ok(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c"})

@@ -19,8 +19,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// onRecord has the reason why a kind of command needs no audit record; empty if it does. New kinds
-// must be added here.
+// onRecord says for each kind of command why it needs no audit record. The text is empty if it
+// needs one. New kinds must be added here.
 var onRecord = map[protoreflect.Name]string{
 	"begin_session":    "",
 	"set_member":       "",
@@ -113,7 +113,7 @@ var onRecord = map[protoreflect.Name]string{
 	"observe_validators": "a leader's view of the beacon chain; what follows from it is retire_keys",
 }
 
-func TestEveryCommandIsOnRecordOrSaysWhyNot(t *testing.T) {
+func TestAuditCoversEveryCommandOrSaysWhyNot(t *testing.T) {
 	t.Parallel()
 	fields := commandBodies()
 	for i := range fields.Len() {
@@ -122,7 +122,7 @@ func TestEveryCommandIsOnRecordOrSaysWhyNot(t *testing.T) {
 	require.Len(t, onRecord, fields.Len())
 }
 
-func TestComposedActionsAreDeclared(t *testing.T) {
+func TestAuditActionsBuiltFromPartsAreDeclared(t *testing.T) {
 	t.Parallel()
 	for kind := range actionNames {
 		for _, verb := range []string{"create", "change", "delete"} {
@@ -149,7 +149,7 @@ func auditedState(v *View) [sha256.Size]byte {
 		case *fsmpb.Record_Audit, *fsmpb.Record_Staged, *fsmpb.Record_SigningHistory, *fsmpb.Record_SigningRefusal:
 			continue
 		case *fsmpb.Record_ObservedCredentials, *fsmpb.Record_SubmittedExit:
-			// They follow the chain.
+			// These rows only mirror the chain, so their changes need no audit record.
 			continue
 		case *fsmpb.Record_Meta:
 			r.Meta = &fsmpb.Meta{
@@ -187,8 +187,8 @@ func auditedState(v *View) [sha256.Size]byte {
 	return [sha256.Size]byte(h.Sum(nil))
 }
 
-// requireOnRecord checks that a command left a record exactly if it changed something, or at
-// most one if it was refused.
+// requireOnRecord checks that a command wrote an audit record if and only if it changed something.
+// A refused command may write at most one.
 func requireOnRecord(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Result, after *stateCopy, v *View) {
 	t.Helper()
 	left := records(v, before.meta.GetNextAudit())
@@ -217,9 +217,9 @@ func requireOnRecord(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Result
 		c.GetAllocate().GetDisclose(),
 		c.GetGenerateKeys() != nil, c.GetReseal() != nil, c.GetRecordAct() != nil, c.GetImportHistory() != nil,
 		c.GetConfirmChain() != nil:
-		// their effect can be outside of the compared state
+		// The effect of these commands can be outside the compared state.
 	case c.GetObserveDeposits() != nil && len(left) > 1:
-		// observations in one command can cancel each other: included and reorged
+		// Observations in one command can cancel each other, as an inclusion and a reorg do.
 	default:
 		require.Empty(t, left, "a record without a change: %v", c)
 	}
@@ -229,19 +229,18 @@ func requireOnRecord(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Result
 	require.Len(t, of(left, "key.disclose"), map[bool]int{true: 1}[disclosed], "%v\n%+v", c, res.Value)
 }
 
-// publicBytes are the fields of commands that may be published. All others, also future ones,
-// are taken for secrets.
+// publicBytes are the fields of commands that may be published. All others count as secrets,
+// including fields that are added later.
 var publicBytes = map[protoreflect.Name]bool{
 	"pubkey": true, "pubkeys": true, "account": true, "address": true, "tx_hash": true, "block_hash": true,
 	"genesis_hash": true, "hash": true, "contract": true, "credentials": true, "signature": true,
 	"public_key": true, "request": true,
 }
 
-// TestNoSecretIsOnRecord searches the records of every command for the marks in place of its
-// secrets.
-func TestNoSecretIsOnRecord(t *testing.T) {
+// Each command gets a marker in place of its secrets. The marker must appear in no audit record.
+func TestAuditRecordsContainNoSecret(t *testing.T) {
 	t.Parallel()
-	// under the first data key
+	// The first four bytes name version 1 of the data key.
 	mark := []byte("\x00\x00\x00\x01MARK-of-a-secret-that-nobody-may-see")
 	r := &replica{StateMachine: New(), t: t, term: 1}
 	r.ok(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c"})
@@ -302,7 +301,7 @@ func markSecrets(m protoreflect.Message, mark []byte) (marks int) {
 	return marks
 }
 
-func TestRecordsAreBounded(t *testing.T) {
+func TestAuditRecordsAreBounded(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	long := strings.Repeat("x", 100_000)

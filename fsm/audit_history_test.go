@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestRecordsNameExactlyThePodsThatHadEachKey(t *testing.T) {
+func TestAuditRecordsNameThePodsOfEachKey(t *testing.T) {
 	t.Parallel()
 	for name, draw := range map[string]func(*rapid.T) []taken{
 		"commands": func(t *rapid.T) []taken { return anySequence(t).taken },
@@ -30,8 +30,8 @@ func TestRecordsNameExactlyThePodsThatHadEachKey(t *testing.T) {
 	}
 }
 
-// requireTrueHistories applies a log command by command. A restore continues the histories of its
-// backup.
+// requireTrueHistories replays a log, and checks after each command that the audit records name the
+// right pods for each key. After a restore, a key's history continues from the backup.
 func requireTrueHistories(t *rapid.T, log []taken) {
 	m := New()
 	for _, e := range log {
@@ -94,7 +94,7 @@ func (r *replica) recordsOfKey(pubkey []byte, after uint64) (lines []string) {
 	return lines
 }
 
-func TestHistoryOfRetiredKeyHasTheEndOfItsPod(t *testing.T) {
+func TestKeyHistoryOfRetiredKeyEndsWithItsPod(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	keys := r.addFreeKeys(2)
@@ -114,7 +114,7 @@ func TestHistoryOfRetiredKeyHasTheEndOfItsPod(t *testing.T) {
 	}, r.recordsOfKey(keys[1], start))
 }
 
-func TestHistoryHasOnlyThePausesThatCoveredTheKey(t *testing.T) {
+func TestKeyHistoryHasOnlyPausesOfTheKey(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	pause := func(targets ...*fsmpb.PauseTarget) {
@@ -148,7 +148,7 @@ func TestHistoryHasOnlyThePausesThatCoveredTheKey(t *testing.T) {
 	require.Equal(t, []string{"key.import K"}, r.recordsOfKey(pubkey(99), 0))
 }
 
-func TestHistoryFindsThePodFromBeforeAnUpgrade(t *testing.T) {
+func TestKeyHistoryFindsAPodFromBeforeAnUpgrade(t *testing.T) {
 	t.Parallel()
 	r := newReplicaAt(t, RevocationLevel)
 	key := r.addFreeKeys(1)[0]
@@ -165,7 +165,7 @@ func TestHistoryFindsThePodFromBeforeAnUpgrade(t *testing.T) {
 	require.Nil(t, r.View().RecordsOfKey(r.View().Key(newer)).Unlisted)
 }
 
-func TestLongListOfKeysContinuesInFurtherRecords(t *testing.T) {
+func TestAuditSplitsALongListOfKeys(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	var retired [][]byte

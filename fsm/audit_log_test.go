@@ -10,9 +10,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// Versions of the log share an array: no later entry, committed or not, may change what a view
-// shows.
-func TestViewsKeepTheirAuditRecords(t *testing.T) {
+// All versions of the audit log share one array. No later entry, committed or not, may change what
+// an earlier view shows.
+func TestAuditRecordsOfAViewNeverChange(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	seen := map[*View][]*fsmpb.Audit{}
@@ -35,7 +35,7 @@ func TestViewsKeepTheirAuditRecords(t *testing.T) {
 	}
 }
 
-func TestAuditLogWithMissingRecord(t *testing.T) {
+func TestAuditLogToleratesAMissingRecord(t *testing.T) {
 	t.Parallel()
 	var l auditLog
 	for _, seq := range []uint64{4, 6, 7} {

@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestRefusalsAreRecordedOnce(t *testing.T) {
+func TestAuditRecordsARepeatedRefusalOnce(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.addFreeKeys(1)
@@ -32,8 +32,8 @@ func TestRefusalsAreRecordedOnce(t *testing.T) {
 	require.NoError(t, r.View().Check())
 }
 
-// Refusals of ever new names are recorded up to the limits.
-func TestRefusalsCanNotFlood(t *testing.T) {
+// Each refusal names another pod, so none is a repeat. Only the rate limit bounds their records.
+func TestAuditLimitsTheRateOfRefusals(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	before := r.View().AuditHead().Seq
@@ -52,7 +52,7 @@ func TestRefusalsCanNotFlood(t *testing.T) {
 	require.Contains(t, got[refusalBurst].Detail, "left-out=901 ")
 }
 
-func TestRefusalsThatAreNoNews(t *testing.T) {
+func TestAuditOmitsRoutineRefusals(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	before := r.View().AuditHead().Seq
@@ -69,8 +69,7 @@ func TestRefusalsThatAreNoNews(t *testing.T) {
 	require.Empty(t, records(r.View(), before))
 }
 
-// Callers with the same name are distinguished.
-func TestRefusalsOfNamesakes(t *testing.T) {
+func TestAuditDistinguishesCallersWithOneName(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	before := r.View().AuditHead().Seq
@@ -90,8 +89,8 @@ func TestRefusalsOfNamesakes(t *testing.T) {
 	require.Len(t, records(r.View(), before), len(callers))
 }
 
-// Below feature level 2 records have the texts of older programs.
-func TestRefusalsAreRecordedByFeatureLevel(t *testing.T) {
+// Below feature level 2, audit records keep the texts that older versions wrote.
+func TestAuditTextOfRefusalsDependsOnTheLevel(t *testing.T) {
 	t.Parallel()
 	for level, want := range map[uint32][]string{
 		1: {

@@ -60,8 +60,8 @@ func TestAuditSaysWhoDidWhatWhere(t *testing.T) {
 
 func itoa(n uint64) string { return strings.TrimSuffix(plural(int(n), ""), " s") }
 
-// A controller has no address of its own.
-func TestControllersAreNamedWithTheirNode(t *testing.T) {
+// A controller has no remote address, so its record names the leader's node instead.
+func TestAuditNamesTheNodeOfAController(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	c := command(r.term, 1, &fsmpb.SetSpareKeys{Keys: 3})
@@ -72,9 +72,9 @@ func TestControllersAreNamedWithTheirNode(t *testing.T) {
 	require.Empty(t, c.GetCaller().GetRemote(), "the command stays as it is")
 }
 
-// Records of one entry share callers. Each record must have its own command's caller, with
-// every field of the protocol.
-func TestCallersOfOneEntryAreToldApart(t *testing.T) {
+// The records of one log entry share equal callers to save memory. Each record must still have its
+// own command's caller, whichever field differs.
+func TestAuditDistinguishesCallersOfOneEntry(t *testing.T) {
 	t.Parallel()
 	all := &fsmpb.Caller{Remote: "192.0.2.1"} // else that of the session
 	callers := []*fsmpb.Caller{nil, {}, all, proto.CloneOf(all)}
@@ -110,8 +110,8 @@ func TestCallersOfOneEntryAreToldApart(t *testing.T) {
 	require.Equal(t, got, slices.Collect(r.View().AuditRecords(before+1)))
 }
 
-// New fields of audit records or callers must be hashed.
-func TestEveryFieldOfARecordIsHashed(t *testing.T) {
+// This test fails if a field is added to audit records or callers, and is not hashed.
+func TestAuditHashCoversEveryField(t *testing.T) {
 	t.Parallel()
 	full := &fsmpb.Audit{Version: audit.Version}
 	seen := map[string]string{}
@@ -150,7 +150,7 @@ func TestEveryFieldOfARecordIsHashed(t *testing.T) {
 		"a field of a caller is missing in callerFields")
 }
 
-func TestAuditKeepsTheNewest(t *testing.T) {
+func TestAuditKeepsTheNewestRecords(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	first := r.View().AuditHead().Seq
@@ -182,8 +182,8 @@ func TestAuditKeepsTheNewest(t *testing.T) {
 	require.ErrorContains(t, r.View().Check(), "broken at record")
 }
 
-// Entries from before audit versions must leave the same records as then.
-func TestOldEntriesLeaveOldRecords(t *testing.T) {
+// Entries from before audit records had versions must write the same records as they did then.
+func TestAuditRecordsOfOldEntriesDoNotChange(t *testing.T) {
 	t.Parallel()
 	old := &replica{StateMachine: New(), t: t, term: 1}
 	run := func(version uint32, body proto.Message) {
@@ -207,8 +207,9 @@ func TestOldEntriesLeaveOldRecords(t *testing.T) {
 	require.NoError(t, old.View().Check())
 }
 
-// The oldest record of such a state has no anchor; the chain after it can be verified.
-func TestOldStatesThatDroppedRecordsAreKept(t *testing.T) {
+// Old versions dropped records without keeping an anchor, the hash of the last dropped one. The
+// chain after the oldest remaining record can still be verified.
+func TestAuditChainWithoutAnAnchorIsVerified(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	w := beginEntry(r.store.Load().db, r.index, r.term)

@@ -13,7 +13,7 @@ func observations(list ...*fsmpb.CertificateObservation) *fsmpb.ObserveCertifica
 	return &fsmpb.ObserveCertificates{Observations: list}
 }
 
-func TestAKeyIsInstalledOnce(t *testing.T) {
+func TestCloudKeyIsInstalledOnce(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.describe("p", "c", "r")
@@ -43,7 +43,7 @@ func TestAKeyIsInstalledOnce(t *testing.T) {
 	require.Equal(t, testCloudKey(g).GetSealed(), r.View().Cloud("p", "c").GetKey().GetSealed())
 }
 
-func TestRequestsAreRecordedInTheirRound(t *testing.T) {
+func TestCSRIsRecordedOncePerRound(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.describe("p", "c", "r")
@@ -70,7 +70,7 @@ func TestRequestsAreRecordedInTheirRound(t *testing.T) {
 	require.Empty(t, r.View().Certificate("p", "c", "r").GetRequestUid())
 }
 
-func TestObservationsOfAnotherRequest(t *testing.T) {
+func TestCSRIgnoresObservationsOfAnotherCSR(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.describe("p", "c", "r")
@@ -105,7 +105,7 @@ func TestObservationsOfAnotherRequest(t *testing.T) {
 	r.refused(Invalid, observations())
 }
 
-func TestACertificateIsNeverEmpty(t *testing.T) {
+func TestCertificateMustBeComplete(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.describe("p", "c", "r")
@@ -126,7 +126,7 @@ func TestACertificateIsNeverEmpty(t *testing.T) {
 	}
 }
 
-func TestDeniedAndFailed(t *testing.T) {
+func TestCSRIsDeniedOrFails(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []fsmpb.CertificateObservation_Kind{
 		fsmpb.CertificateObservation_KIND_DENIED, fsmpb.CertificateObservation_KIND_FAILED,
@@ -160,7 +160,7 @@ func TestDeniedAndFailed(t *testing.T) {
 	}
 }
 
-func TestWhyACertificateWaits(t *testing.T) {
+func TestCertificateRecordsWhyItWaits(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.describe("p", "c", "r")
@@ -186,7 +186,7 @@ func TestWhyACertificateWaits(t *testing.T) {
 	r.refused(Invalid, observations(odd))
 }
 
-func TestWhatWasAppliedIsOfThePlan(t *testing.T) {
+func TestCloudAppliedRevisionIsThatOfThePlan(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.describe("p", "c", "r")

@@ -23,7 +23,7 @@ func inTwoClusters(t *testing.T) *replica {
 	return r
 }
 
-func TestLostClusterIsTakenOut(t *testing.T) {
+func TestCloudCanDropALostCluster(t *testing.T) {
 	t.Parallel()
 	r := inTwoClusters(t)
 	unregister := &fsmpb.DeleteObject{Object: testCluster("cp", "lost")}
@@ -45,7 +45,7 @@ func TestLostClusterIsTakenOut(t *testing.T) {
 	require.Nil(t, r.View().Certificate("p", "c", "s"))
 }
 
-func TestFormerClusterOfAReferenceIsTracked(t *testing.T) {
+func TestCloudIsRemovedFromItsFormerCluster(t *testing.T) {
 	t.Parallel()
 	r := inTwoClusters(t)
 	r.put(testCluster("cp", "new"))
@@ -59,7 +59,7 @@ func TestFormerClusterOfAReferenceIsTracked(t *testing.T) {
 	require.Nil(t, r.View().Certificate("p", "c", "s@cp+lost"))
 }
 
-func TestRotationAppliesNoPendingChange(t *testing.T) {
+func TestCloudKeyRotationAppliesNoPendingChange(t *testing.T) {
 	t.Parallel()
 	r := inTwoClusters(t)
 	r.ok(&fsmpb.DeleteObject{Object: testReference("p", "c", "s")})

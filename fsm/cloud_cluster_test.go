@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestAClusterStaysTheOneWithCloudsInIt(t *testing.T) {
+func TestClusterWithCloudsKeepsItsIdentity(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	identify := func(uid string) *fsmpb.IdentifyCluster {
@@ -38,7 +38,7 @@ func TestAClusterStaysTheOneWithCloudsInIt(t *testing.T) {
 }
 
 // A Kubernetes cluster that is registered twice is recognized.
-func TestANamespaceUnderTwoNames(t *testing.T) {
+func TestNamespaceIsProtectedInAClusterWithTwoNames(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.describe("p", "c", "r")
@@ -63,7 +63,7 @@ func TestANamespaceUnderTwoNames(t *testing.T) {
 	r.ok(act)
 }
 
-func TestMovedCloudBeginsAgainInOneClusterOnly(t *testing.T) {
+func TestMovedCloudRestartsInOneClusterOnly(t *testing.T) {
 	t.Parallel()
 	r := inTwoClusters(t)
 	r.ok(&fsmpb.IdentifyCluster{Provider: "cp", Cluster: "lost", Uid: "old"})
@@ -85,7 +85,7 @@ func TestMovedCloudBeginsAgainInOneClusterOnly(t *testing.T) {
 	require.Equal(t, "Instantiated", r.state("p", "c"))
 }
 
-func TestNoCloudMovesIntoTheNamespaceOfAnotherProject(t *testing.T) {
+func TestCloudCannotMoveIntoAnotherProjectsNamespace(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.describe("p", "c", "r")

@@ -43,7 +43,7 @@ func (r *replica) people() map[string]string {
 	return emails
 }
 
-func TestIdentityEndsWhatTheUserHad(t *testing.T) {
+func TestIdentityRevokesTheUsersTokensAndKey(t *testing.T) {
 	t.Parallel()
 	r := inTwoClusters(t)
 	r.ok(tokenOfUser("p", "c", "u"))
@@ -70,7 +70,7 @@ func TestIdentityEndsWhatTheUserHad(t *testing.T) {
 	r.ok(tokenOfUser("p", "c", "u"))
 }
 
-func TestUpdateWithoutIdentitiesKeepsThoseOfRemainingUsers(t *testing.T) {
+func TestCloudUpdateKeepsIdentitiesOfRemainingUsers(t *testing.T) {
 	t.Parallel()
 	r := inTwoClusters(t)
 	r.ok(naming(map[string]string{"u": "alice@x", "v": "bob@x"}))
@@ -106,7 +106,7 @@ func TestIdentitiesAndRsyncExcludeEachOther(t *testing.T) {
 	r.refused(WrongState, &fsmpb.PutObject{Object: reference})
 }
 
-func TestRestoreSuspendsIdentitiesUntilTheyAreStatedAgain(t *testing.T) {
+func TestRestoreSuspendsIdentitiesUntilReapplied(t *testing.T) {
 	t.Parallel()
 	r := inTwoClusters(t)
 	r.ok(naming(map[string]string{"u": "alice@x", "v": "left@x"}))
@@ -133,7 +133,7 @@ func namingTeam(id *fsmpb.Identity) *fsmpb.PutObject {
 	return put
 }
 
-func TestAnotherGroupIsAnotherTeam(t *testing.T) {
+func TestIdentityWithAnotherGroupIsAnotherTeam(t *testing.T) {
 	t.Parallel()
 	r := inTwoClusters(t)
 	r.refused(Invalid, namingTeam(&fsmpb.Identity{Group: "web", Email: "alice@x"}))
@@ -152,7 +152,7 @@ func TestAnotherGroupIsAnotherTeam(t *testing.T) {
 	require.Equal(t, []string{"user v"}, r.View().Cloud("p", "c").GetDisputed().GetWithheld())
 }
 
-func TestAccountsKeepTheirNamesUntilTheNextGeneration(t *testing.T) {
+func TestServiceAccountKeepsItsNameForAGeneration(t *testing.T) {
 	t.Parallel()
 	r := newReplicaAt(t, HoldLevel)
 	r.describe("p", "c", "r")

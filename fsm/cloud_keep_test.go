@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestTerminationCanStillBeToldToKeep(t *testing.T) {
+func TestTerminatingCloudCanStillKeepItsNamespace(t *testing.T) {
 	t.Parallel()
 	r := inTwoClusters(t)
 	generation := r.act(terminate, "p", "c").GetGeneration()
@@ -21,7 +21,7 @@ func TestTerminationCanStillBeToldToKeep(t *testing.T) {
 	require.False(t, IsKept(r.View().KubernetesCluster("cp", "k"), "ns", generation), "it is already deleted there")
 }
 
-func TestFullListOfKeptNamespacesStillProtectsAll(t *testing.T) {
+func TestKeptNamespacesStayProtectedIfTheListIsFull(t *testing.T) {
 	t.Parallel()
 	r := inTwoClusters(t)
 	k := &fsmpb.KubernetesCluster{Provider: "cp", Metadata: named("k"), KeptNamespaces: map[string]uint64{"ns": 2}}

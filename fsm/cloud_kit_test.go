@@ -48,7 +48,7 @@ func testAdminCloud(project, name string) *fsmpb.Object {
 	}}
 }
 
-// storedOnly are objects without an effect.
+// storedOnly returns one object of each kind that is only stored, and never applied to Kubernetes.
 func storedOnly(name string) []*fsmpb.Object {
 	return []*fsmpb.Object{
 		{Kind: &fsmpb.Object_ClusterLabel{
@@ -138,7 +138,7 @@ func testCloudKey(generation uint64) *fsmpb.CloudKey {
 	}
 }
 
-// nextRequest is the one that comes next for a reference.
+// nextRequest returns the CSR for the certificate's next round.
 func nextRequest(c *fsmpb.Certificate) *fsmpb.CertificateRequest {
 	return &fsmpb.CertificateRequest{
 		Project: c.GetProject(), Cloud: c.GetCloud(), Reference: c.GetReference(), Generation: c.GetGeneration(),

@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestObjectsOfEMCOWaitForTheFeatureLevel(t *testing.T) {
+func TestEMCOObjectsNeedTheirFeatureLevel(t *testing.T) {
 	t.Parallel()
 	bodies := []proto.Message{&fsmpb.ActOnCloud{Action: stopAction}, &fsmpb.PutObject{Object: testAdminCloud("p", "c")}}
 	for _, o := range storedOnly("x") {
@@ -20,7 +20,7 @@ func TestObjectsOfEMCOWaitForTheFeatureLevel(t *testing.T) {
 	}
 }
 
-func TestDefaultsWaitForTheFeatureLevel(t *testing.T) {
+func TestCloudDefaultsNeedTheirFeatureLevel(t *testing.T) {
 	t.Parallel()
 	r := &replica{StateMachine: New(), t: t, term: 1}
 	r.ok(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c"})
@@ -47,7 +47,7 @@ func (r *replica) removeWithRemark(reference string) {
 	r.ok(&fsmpb.ObserveCertificates{Observations: []*fsmpb.CertificateObservation{o}})
 }
 
-func TestRemarkOfARemovalStaysUntilTheNextAction(t *testing.T) {
+func TestCloudKeepsRemovalRemarkUntilTheNextAction(t *testing.T) {
 	t.Parallel()
 	for _, next := range []fsmpb.ActOnCloud_Action{update, rotateKey, terminate} {
 		r := inTwoClusters(t)

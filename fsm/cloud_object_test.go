@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestObjectsAreCreatedOnce(t *testing.T) {
+func TestCloudObjectsAreCreatedOnce(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.describe("p", "c", "r")
@@ -35,7 +35,7 @@ func TestObjectsAreCreatedOnce(t *testing.T) {
 	require.Nil(t, v.Cloud("p", "d"))
 }
 
-func TestARepeatedCreationIsTheFirst(t *testing.T) {
+func TestCloudObjectCreationIsIdempotent(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	create := func(o *fsmpb.Object, with string) Result {
@@ -63,7 +63,7 @@ func TestARepeatedCreationIsTheFirst(t *testing.T) {
 	require.NoError(t, r.View().Check())
 }
 
-func TestObjectsAreChanged(t *testing.T) {
+func TestCloudObjectsAreUpdated(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.describe("p", "c", "r")
@@ -87,7 +87,7 @@ func TestObjectsAreChanged(t *testing.T) {
 	require.Equal(t, ciphertextUnder(1, "new credential"), r.View().KubernetesCluster("cp", "k").GetSealed())
 }
 
-func TestObjectsThatAreRefused(t *testing.T) {
+func TestInvalidCloudObjectsAreRefused(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.describe("p", "c", "r")
@@ -130,7 +130,7 @@ func TestObjectsThatAreRefused(t *testing.T) {
 	}
 }
 
-func TestACloudHasBounds(t *testing.T) {
+func TestCloudLimitsTheNumberOfItsObjects(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.describe("p", "c")
@@ -146,7 +146,7 @@ func TestACloudHasBounds(t *testing.T) {
 	r.put(testReference("p", "d", "r"))
 }
 
-func TestWhatIsInUseStays(t *testing.T) {
+func TestCloudObjectInUseIsNotDeleted(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.describe("p", "c", "r")
@@ -173,7 +173,7 @@ func TestWhatIsInUseStays(t *testing.T) {
 	require.EqualValues(t, 1, terms[0].GetRecords(), "the seed is left")
 }
 
-func TestListsAreByName(t *testing.T) {
+func TestCloudObjectsAreListedByName(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.put(testProject("b"))
@@ -193,9 +193,8 @@ func TestListsAreByName(t *testing.T) {
 	require.Len(t, collectRows(r.View().Projects()), 2)
 }
 
-// TestObjectsAreReencrypted: a data key is not deleted while it encrypts a kubeconfig or a cloud's
-// key.
-func TestObjectsAreReencrypted(t *testing.T) {
+// A data key is not deleted while it encrypts a kubeconfig or a cloud's key.
+func TestRotationReencryptsCloudSecrets(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.describe("p", "c", "r")

@@ -8,7 +8,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestACloudsLife(t *testing.T) {
+func TestCloudLifecycle(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.describe("p", "c", "r", "s")
@@ -59,7 +59,7 @@ func TestACloudsLife(t *testing.T) {
 	require.Equal(t, []string{"instantiate", "terminate", "terminate", "instantiate"}, done)
 }
 
-func TestACloudLacksWhatItNeeds(t *testing.T) {
+func TestIncompleteCloudIsNotInstantiated(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.describe("p", "c")
@@ -76,8 +76,7 @@ func TestACloudLacksWhatItNeeds(t *testing.T) {
 	r.refused(Invalid, &fsmpb.ActOnCloud{Project: "p", Cloud: "c"})
 }
 
-// Edits of a live cloud wait for an update.
-func TestWhatIsWantedIsThePlan(t *testing.T) {
+func TestCloudEditsWaitForAnUpdate(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.describe("p", "c", "r")
@@ -117,7 +116,7 @@ func TestWhatIsWantedIsThePlan(t *testing.T) {
 	r.refused(WrongState, &fsmpb.PutObject{Object: changed, Replace: true})
 }
 
-func TestANewKeyIsANewGeneration(t *testing.T) {
+func TestCloudKeyRotationStartsANewGeneration(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.describe("p", "c", "r")
@@ -149,7 +148,7 @@ func TestANewKeyIsANewGeneration(t *testing.T) {
 }
 
 // A cloud that is deleted and created again gets another generation.
-func TestGenerationsAreUsedOnce(t *testing.T) {
+func TestCloudGenerationsAreNeverReused(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.describe("p", "c", "r")
@@ -169,7 +168,7 @@ func TestGenerationsAreUsedOnce(t *testing.T) {
 	note(r.act(instantiate, "p", "c"))
 }
 
-func TestAnotherProjectsNamespace(t *testing.T) {
+func TestNamespaceOfAnotherProjectIsRefused(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.describe("p", "c", "r")
@@ -188,7 +187,7 @@ func TestAnotherProjectsNamespace(t *testing.T) {
 	r.ok(act)
 }
 
-func TestACloudForgetsOldActions(t *testing.T) {
+func TestCloudForgetsOldActions(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.describe("p", "c", "r")
@@ -202,7 +201,7 @@ func TestACloudForgetsOldActions(t *testing.T) {
 }
 
 // A key that belongs to another generation is discarded, and the action succeeds.
-func TestAKeyComesWithItsAction(t *testing.T) {
+func TestCloudKeyIsInstalledWithItsAction(t *testing.T) {
 	t.Parallel()
 	for name, of := range map[string]struct {
 		change    func(*fsmpb.InstallCloudKey)

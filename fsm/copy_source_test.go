@@ -38,9 +38,9 @@ var partialCopies = map[string]string{
 
 var copyName = regexp.MustCompile(`^([cC]opy|[cC]lone)[A-Z]`)
 
-// A function that is named like a copy needs a case in TestCopiesForgetNothing. A copy within any
-// other function must name every field, or be listed in partialCopies.
-func TestEveryCopyIsCovered(t *testing.T) {
+// A function that is named like a copy needs a case in TestCopyFunctionsCopyEveryField. A copy
+// within any other function must name every field, or be listed in partialCopies.
+func TestCopyFunctionsAreAllTested(t *testing.T) {
 	t.Parallel()
 	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}}
 	files, _ := sourceImporter{t, token.NewFileSet()}.check(".", info)

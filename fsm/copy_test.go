@@ -28,7 +28,8 @@ var copyCases = map[string]copyCase{
 	"copyPool":       copying(copyPool),
 	"copyRequest":    copying(copyRequest),
 	"copySeal":       copying(copySeal),
-	// The bound holds only for an unchanged history, and a history is copied to be changed.
+	// A history is copied in order to change it, and source_bound is valid only for an unchanged
+	// one.
 	"copyHistory": copying(copyHistory, "source_bound"),
 	// The old audit format has neither field.
 	"plainCaller": copying(plainCaller, "method", "credential"),
@@ -78,7 +79,7 @@ func copying[T any, M interface {
 	return copyCase{run: run, drops: drops}
 }
 
-func TestCopiesForgetNothing(t *testing.T) {
+func TestCopyFunctionsCopyEveryField(t *testing.T) {
 	t.Parallel()
 	for name, c := range copyCases {
 		t.Run(name, func(t *testing.T) {
@@ -96,7 +97,7 @@ func TestCopiesForgetNothing(t *testing.T) {
 	}
 }
 
-func TestCopiesShareNoList(t *testing.T) {
+func TestCopyFunctionsShareNoSlice(t *testing.T) {
 	t.Parallel()
 	request := &fsmpb.Request{Reserved: pubkeys(0, 2)}
 	copyRequest(request).Reserved[0] = nil

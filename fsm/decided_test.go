@@ -13,7 +13,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// taken is a log entry with the hash of the resulting state.
+// taken is a recorded log entry, with the hash of the state after it.
 type taken struct {
 	Term  uint64
 	Entry []byte

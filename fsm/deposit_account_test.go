@@ -82,7 +82,7 @@ func TestStoppedAccountSignsNothingUntilResumed(t *testing.T) {
 	r.ok(sign)
 }
 
-func TestStopIsOfOneAccount(t *testing.T) {
+func TestDepositStopAffectsOneAccount(t *testing.T) {
 	t.Parallel()
 	r, keys := planned(t, 1)
 	other := testAccount(1)
@@ -97,7 +97,7 @@ func TestStopIsOfOneAccount(t *testing.T) {
 	require.NotNil(t, r.account().GetStop())
 }
 
-func TestAdvanceNonceUsesUpTheResume(t *testing.T) {
+func TestAdvanceNonceNeedsOneResumeEachTime(t *testing.T) {
 	t.Parallel()
 	r, keys := planned(t, 2)
 	r.refused(AccountStopped, advance(5, 6))
@@ -136,7 +136,7 @@ func TestAdvanceNonceUsesUpTheResume(t *testing.T) {
 }
 
 // Transactions that were signed before their nonces were skipped are refused.
-func TestAdvanceNonceAgainstASignatureOnItsWay(t *testing.T) {
+func TestAdvanceNonceRacesWithSignDeposits(t *testing.T) {
 	t.Parallel()
 	late := func(key []byte) *fsmpb.SignDeposits {
 		return &fsmpb.SignDeposits{
@@ -176,7 +176,7 @@ func TestAdvanceNonceAgainstASignatureOnItsWay(t *testing.T) {
 	})
 }
 
-func TestStopAccountRefused(t *testing.T) {
+func TestInvalidStopAccountIsRefused(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.refused(NotFound, &fsmpb.StopAccount{ChainId: 3, Account: testAccount(1).GetAddress(), Stop: stopAt(9).GetStop()})
@@ -199,7 +199,7 @@ func TestStopAccountRefused(t *testing.T) {
 	require.Nil(t, opened.GetStop())
 }
 
-func TestLossStopsItsAccount(t *testing.T) {
+func TestLostDepositStopsItsAccount(t *testing.T) {
 	t.Parallel()
 	r, key := at(t, fsmpb.DepositState_DEPOSIT_STATE_SENT)
 	o := r.observation(lost, key)
@@ -217,7 +217,7 @@ func TestLossStopsItsAccount(t *testing.T) {
 	require.Equal(t, "1", r.holder(key))
 }
 
-func TestForeignDepositRetiresTheKey(t *testing.T) {
+func TestThirdPartyDepositRetiresTheKey(t *testing.T) {
 	t.Parallel()
 	r, keys := planned(t, 3)
 	r.sign(keys[0])
@@ -250,7 +250,7 @@ func TestForeignDepositRetiresTheKey(t *testing.T) {
 
 // The request gets a key of the pool if there is one, and is granted at once if that was the
 // last one missing.
-func TestForeignDepositTakesTheNextKeyOfThePool(t *testing.T) {
+func TestThirdPartyDepositGivesTheRequestAFreeKey(t *testing.T) {
 	t.Parallel()
 	r, keys := planned(t, 1)
 	r.generate(1)
@@ -261,8 +261,8 @@ func TestForeignDepositTakesTheNextKeyOfThePool(t *testing.T) {
 	require.Equal(t, freeKeys, r.ask("b", "1", 1).Allocation.GetKeys())
 }
 
-// A lost deposit still explains its nonce.
-func TestForeignDepositAfterALoss(t *testing.T) {
+// The lost deposit stays on record, because it explains what happened to its nonce.
+func TestThirdPartyDepositAfterALostDeposit(t *testing.T) {
 	t.Parallel()
 	r, key := at(t, fsmpb.DepositState_DEPOSIT_STATE_SENT)
 	r.observe(lost, key)

@@ -20,7 +20,7 @@ func (r *replica) pass(minutes int) {
 func (r *replica) today() int { return len(slices.Collect(r.View().SignedToday())) }
 
 // Each deposit counts once, for a day of cluster time after it was signed.
-func TestSignedToday(t *testing.T) {
+func TestDailyLimitCountsEachDepositOnce(t *testing.T) {
 	t.Parallel()
 	const day = 24 * 60
 	r := newReplica(t)
@@ -54,7 +54,7 @@ func TestSignedToday(t *testing.T) {
 	require.Zero(t, r.today())
 }
 
-func TestFunds(t *testing.T) {
+func TestFundsOfTheAccountAreStored(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	funds := func(balance string) *fsmpb.Funds {

@@ -13,7 +13,7 @@ import (
 )
 
 // Packing must change neither rows nor their index keys.
-func TestPackedDeposits(t *testing.T) {
+func TestPackedDepositKeepsItsRowAndIndexKeys(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	keys := r.addFreeKeys(3)
@@ -86,8 +86,9 @@ func anyDeposit(t *rapid.T) *fsmpb.Deposit {
 	return d
 }
 
-// Packing an encoded deposit must keep its bytes; other encodings are not taken.
-func TestPackedWithoutDecoding(t *testing.T) {
+// Packing an encoded deposit keeps its bytes. A damaged encoding is either rejected, or packed as
+// its decoded form would be.
+func TestPackedDepositKeepsItsBytes(t *testing.T) {
 	t.Parallel()
 	taken := 0
 	rapid.Check(t, func(t *rapid.T) {
@@ -119,8 +120,8 @@ func TestPackedWithoutDecoding(t *testing.T) {
 	require.Positive(t, taken)
 }
 
-// Other encodings of the same deposit are decoded first.
-func TestPackedInOneWay(t *testing.T) {
+// An encoding that is valid but not canonical is not packed directly. It must be decoded first.
+func TestPackedDepositNeedsTheCanonicalEncoding(t *testing.T) {
 	t.Parallel()
 	encoded, err := marshal.Marshal(&fsmpb.Deposit{
 		Pubkey: make([]byte, PubkeyLength),
@@ -147,7 +148,7 @@ func TestPackedInOneWay(t *testing.T) {
 }
 
 // A restored state takes no more memory than the one before.
-func TestRestoredRowsShare(t *testing.T) {
+func TestSnapshotRowsShareMemory(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.addFreeKeys(3)

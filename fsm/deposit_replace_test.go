@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// replaced has a pending deposit with two attempts.
+// replaced returns a replica whose pending deposit has two attempts.
 func replaced(t *testing.T) (r *replica, key []byte, first, second *fsmpb.Attempt) {
 	t.Helper()
 	r, key = at(t, fsmpb.DepositState_DEPOSIT_STATE_SENT)
@@ -20,7 +20,7 @@ func replaced(t *testing.T) (r *replica, key []byte, first, second *fsmpb.Attemp
 	return r, key, first, second
 }
 
-func TestReplaceDepositKeepsEveryAttempt(t *testing.T) {
+func TestReplacementKeepsItsNonceAndEveryAttempt(t *testing.T) {
 	t.Parallel()
 	r, key, first, second := replaced(t)
 	attempts := r.View().Deposit(key).GetAttempts()
@@ -30,7 +30,7 @@ func TestReplaceDepositKeepsEveryAttempt(t *testing.T) {
 	require.EqualValues(t, 6, r.account().GetNextNonce(), "a replacement uses up no nonce")
 }
 
-func TestEitherAttemptMayLand(t *testing.T) {
+func TestReplacementOrOriginalMayBeIncluded(t *testing.T) {
 	t.Parallel()
 	for name, pick := range map[string]int{"the first": 0, "the second": 1} {
 		t.Run(name, func(t *testing.T) {
@@ -49,7 +49,7 @@ func TestEitherAttemptMayLand(t *testing.T) {
 	}
 }
 
-func TestReplaceDepositRefused(t *testing.T) {
+func TestInvalidReplacementIsRefused(t *testing.T) {
 	t.Parallel()
 	r, key, first, second := replaced(t)
 	odd := func(change func(*fsmpb.Attempt)) *fsmpb.ReplaceDeposit {

@@ -17,7 +17,8 @@ func topUp(id string, key []byte, gwei uint64) *fsmpb.PlanStakeChange {
 	}
 }
 
-// The chain executes one transaction per nonce, so this is what keeps an ID from paying twice.
+// The chain executes one transaction per nonce. So a stake change that never gets a second nonce is
+// never paid twice.
 func TestStakeChangeHasOneNonceInAnyHistory(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) { anyStakeChanges(t) })
@@ -69,7 +70,7 @@ func anyStakeChanges(t *rapid.T) *replica {
 	return r
 }
 
-func TestStakeChangeRefused(t *testing.T) {
+func TestInvalidStakeChangeIsRefused(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	key := r.unused(1)[0]
@@ -94,7 +95,7 @@ func TestStakeChangeRefused(t *testing.T) {
 	})
 }
 
-func TestVerdictsAndFrontRunsNeedFeatureLevel5(t *testing.T) {
+func TestStakeChangeVerdictsAndFrontRunsNeedLevel5(t *testing.T) {
 	t.Parallel()
 	for _, level := range []uint32{4, 5} {
 		r := &replica{StateMachine: New(), t: t, term: 1}

@@ -10,7 +10,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// stoppers has every way to stop the account of [readyToStop], by a text that its reason must have.
+// stoppers has every way to stop the account of [readyToStop]. Each key is a text that the stop's
+// reason must contain.
 var stoppers = map[string]func(r *replica, keys [][]byte){
 	"somebody else": func(r *replica, _ [][]byte) { r.ok(stopAt(r.account().GetNextNonce() + 1)) },
 	ForkStop: func(r *replica, _ [][]byte) {
@@ -49,7 +50,7 @@ func (r *replica) recoverWith(skippedNonces uint64, hold bool) {
 	r.ok(&fsmpb.ConfirmRestore{Number: r.View().Meta().GetRestore().GetNumber(), Proof: proof(), HoldDeposits: hold})
 }
 
-// readyToStop has a final deposit, a pending one, and a pending top-up.
+// readyToStop returns a replica with a final deposit, a pending one, and a pending top-up.
 func readyToStop(t *testing.T) (*replica, [][]byte) {
 	t.Helper()
 	r, keys := planned(t, 2)
@@ -64,7 +65,7 @@ func readyToStop(t *testing.T) (*replica, [][]byte) {
 	return r, keys
 }
 
-func TestStopKeepsEveryPairOfReasons(t *testing.T) {
+func TestDepositStopKeepsEveryPairOfReasons(t *testing.T) {
 	t.Parallel()
 	for earlier, stop := range stoppers {
 		for further, stopAgain := range stoppers {
@@ -85,7 +86,7 @@ func TestStopKeepsEveryPairOfReasons(t *testing.T) {
 	}
 }
 
-func TestManyReasonsOfOneKindDisplaceNoOther(t *testing.T) {
+func TestDepositStopKeepsEachKindOfReason(t *testing.T) {
 	t.Parallel()
 	for format, kept := range map[string]int{
 		"another program: nonce %d":        1,

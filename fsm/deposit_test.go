@@ -28,7 +28,7 @@ func planned(t *testing.T, n uint32) (*replica, [][]byte) {
 	return r, r.ask("a", "1", n).Request.GetReserved()
 }
 
-func TestGenerateKeys(t *testing.T) {
+func TestGenerateKeysNeedsTheNextIndexes(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.generate(2)
@@ -52,7 +52,7 @@ func TestGenerateKeys(t *testing.T) {
 	bare.refused(SeedMissing, &fsmpb.GenerateKeys{Pubkeys: pubkeys(0, 1)})
 }
 
-func TestSignDepositsUsesUpNoncesInOrder(t *testing.T) {
+func TestSignDepositsUsesNoncesInOrder(t *testing.T) {
 	t.Parallel()
 	r, keys := planned(t, 3)
 	r.sign(keys[0], keys[1])
@@ -67,7 +67,7 @@ func TestSignDepositsUsesUpNoncesInOrder(t *testing.T) {
 	}
 }
 
-func TestSignDepositsRefused(t *testing.T) {
+func TestSignDepositsRefusesDoubleDepositAndBadNonce(t *testing.T) {
 	t.Parallel()
 	r, keys := planned(t, 3)
 	slices.SortFunc(keys[1:], bytes.Compare)
@@ -141,7 +141,7 @@ func at(t *testing.T, state fsmpb.DepositState) (*replica, []byte) {
 	return r, keys[0]
 }
 
-func TestObserveEveryKindInEveryState(t *testing.T) {
+func TestDepositStateFollowsEveryObservation(t *testing.T) {
 	t.Parallel()
 	const (
 		p = fsmpb.DepositState_DEPOSIT_STATE_PLANNED
@@ -173,7 +173,7 @@ func TestObserveEveryKindInEveryState(t *testing.T) {
 	}
 }
 
-func TestObserveLeavesOutWhatIsNotOurs(t *testing.T) {
+func TestDepositIgnoresUnrelatedObservations(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*fsmpb.Observation){
 		"other transaction": func(o *fsmpb.Observation) { o.TxHash = hash32(77) },
@@ -212,7 +212,7 @@ func TestObserveLeavesOutWhatIsNotOurs(t *testing.T) {
 	}
 }
 
-func TestUnminedGoesBackAndLandsAgain(t *testing.T) {
+func TestDepositIsIncludedAgainAfterAReorg(t *testing.T) {
 	t.Parallel()
 	r, key := at(t, fsmpb.DepositState_DEPOSIT_STATE_MINED)
 	attempts := r.View().Deposit(key).GetAttempts()
@@ -227,7 +227,7 @@ func TestUnminedGoesBackAndLandsAgain(t *testing.T) {
 	require.Empty(t, r.View().Deposit(key).GetAttempts()[0].GetRaw())
 }
 
-func TestLostIsSignedAgainWithAnotherNonce(t *testing.T) {
+func TestLostDepositIsSignedAgainWithAnotherNonce(t *testing.T) {
 	t.Parallel()
 	r, key := at(t, fsmpb.DepositState_DEPOSIT_STATE_SENT)
 	tx := r.View().Deposit(key).GetAttempts()[0].GetTxHash()
@@ -250,7 +250,7 @@ func TestLostIsSignedAgainWithAnotherNonce(t *testing.T) {
 	require.EqualValues(t, 6, r.View().Deposit(key).GetAttempts()[0].GetNonce())
 }
 
-func TestOneObservationOfManySteps(t *testing.T) {
+func TestDepositObservationsAreAppliedInOrder(t *testing.T) {
 	t.Parallel()
 	r, keys := planned(t, 2)
 	r.sign(keys...)
@@ -265,7 +265,7 @@ func TestOneObservationOfManySteps(t *testing.T) {
 	require.Equal(t, keys, r.View().Allocation("ns", "a").GetKeys())
 }
 
-func TestOpenAccount(t *testing.T) {
+func TestOpenAccountRecordsChainAndNonceOnce(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	before := digest(r.View())

@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestDeprecatedCanReturnJudgesByTheRowAlone(t *testing.T) {
+func TestDeprecatedCanReturnReadsOnlyTheKey(t *testing.T) {
 	t.Parallel()
 	require.True(t, fsm.CanReturn(&fsmpb.Key{RetiredReason: fsm.RetiredExported}))
 	require.True(t, fsm.CanReturn(&fsmpb.Key{RetiredReason: fsm.RetiredForeign}))

@@ -84,7 +84,7 @@ func TestEveryNewFieldDeclaresItsLevel(t *testing.T) {
 	}
 }
 
-func TestNestedFieldAndValueWithoutALevelAreFound(t *testing.T) {
+func TestFieldWithoutAFeatureLevelIsDetected(t *testing.T) {
 	t.Parallel()
 	source := protodesc.ToFileDescriptorProto(fsmpb.File_fsm_fsmpb_fsm_proto)
 	target := source.GetMessageType()[(&fsmpb.PauseTarget{}).ProtoReflect().Descriptor().Index()]
@@ -101,7 +101,7 @@ func TestNestedFieldAndValueWithoutALevelAreFound(t *testing.T) {
 	require.Equal(t, []string{"PauseTarget.SCOPE_ZONE=99 0", "PauseTarget.zone=99 0"}, misdeclared(t, file))
 }
 
-func TestFieldsWaitForTheirLevel(t *testing.T) {
+func TestFieldsNeedTheirFeatureLevel(t *testing.T) {
 	t.Parallel()
 	rejected := &fsmpb.CertificateObservation{Kind: fsmpb.CertificateObservation_KIND_REJECTED}
 	for level, body := range map[uint32]proto.Message{

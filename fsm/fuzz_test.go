@@ -59,7 +59,7 @@ func FuzzApply(f *testing.F) {
 // FuzzCommands applies well-formed batches of arbitrary commands.
 func FuzzCommands(f *testing.F) { f.Fuzz(rapid.MakeFuzz(anyCommands)) }
 
-func TestAnyCommands(t *testing.T) {
+func TestArbitraryCommandsKeepTheInvariants(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, anyCommands)
 }

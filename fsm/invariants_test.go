@@ -10,8 +10,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// TestCheckFinds breaks every invariant in turn: a check that finds nothing proves nothing.
-func TestCheckFinds(t *testing.T) {
+// Each case breaks one invariant, and Check must report it. The other tests rely on Check.
+func TestCheckDetectsEveryBrokenInvariant(t *testing.T) {
 	t.Parallel()
 	for name, plant := range map[string]func(v *View, txn *memdb.Txn){
 		"key of two allocations": func(v *View, txn *memdb.Txn) {

@@ -35,7 +35,7 @@ func testFinal(chain, number uint64) *fsmpb.FinalBlock {
 	}
 }
 
-// search reports what was found between two indexes.
+// search returns the command that reports the keys which the seed search found between two indexes.
 func search(from, to uint64, done bool, found ...uint64) *fsmpb.AdoptKeys {
 	c := &fsmpb.AdoptKeys{FirstIndex: from, Search: testSearch(1)}
 	c.Search.NextIndex = to
@@ -78,9 +78,9 @@ func TestAdoptedKeysAreQuarantined(t *testing.T) {
 	require.Empty(t, r.toSign())
 }
 
-// A generated key without a signed deposit is adopted, and its request gets another. A key
-// with a signed deposit is ours.
-func TestAdoptKeysThatAreKnown(t *testing.T) {
+// A generated key without a signed deposit is adopted, and its request gets another key. A key
+// whose deposit the cluster has signed is not adopted.
+func TestAdoptionTakesOnlyKeysWithoutASignedDeposit(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.ask("a", "1", 3)
@@ -99,7 +99,7 @@ func TestAdoptKeysThatAreKnown(t *testing.T) {
 }
 
 // An imported key stays imported, and its index is skipped.
-func TestAdoptAnImportedKey(t *testing.T) {
+func TestAdoptionLeavesAnImportedKeyImported(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.ok(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(2), Sealed: ciphertextUnder(1, "x")}}})
@@ -109,7 +109,7 @@ func TestAdoptAnImportedKey(t *testing.T) {
 	require.Equal(t, uint64(3), r.View().Meta().GetNextIndex())
 }
 
-func TestSearchIsRefused(t *testing.T) {
+func TestInvalidSeedSearchIsRefused(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		code   Code
@@ -142,9 +142,9 @@ func TestSearchIsRefused(t *testing.T) {
 	}
 }
 
-// A search of another contract starts again. It may find known keys, and no others at their
-// indexes.
-func TestAnIndexHasOneKey(t *testing.T) {
+// The search starts again on another chain. It may find known keys again, but never a different key
+// at a known index.
+func TestSeedSearchFindsOneKeyPerIndex(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.ok(search(0, 10, false, 1, 4))
@@ -157,7 +157,7 @@ func TestAnIndexHasOneKey(t *testing.T) {
 	require.Equal(t, 3, r.keysIn(fsmpb.KeyState_KEY_STATE_RESTING), "an index that was passed over is found late")
 }
 
-func TestSearchEnds(t *testing.T) {
+func TestSeedSearchEnds(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.ok(search(0, 10, false, 1))
@@ -175,9 +175,9 @@ func TestSearchEnds(t *testing.T) {
 	bare.refused(SeedMissing, search(0, 1, true))
 }
 
-// A search with earlier events starts again. One with only later events continues, and its
-// start block is the latest of all parts.
-func TestSearchFromAnEarlierBlock(t *testing.T) {
+// The search starts again if it can read earlier blocks than before. If it can read only later
+// ones, it continues, and records the latest start block of all its parts.
+func TestSeedSearchRestartsFromAnEarlierBlock(t *testing.T) {
 	t.Parallel()
 	from := func(start uint64, c *fsmpb.AdoptKeys) *fsmpb.AdoptKeys {
 		c.Search.StartBlock = start
@@ -205,7 +205,7 @@ func TestSearchFromAnEarlierBlock(t *testing.T) {
 	require.Zero(t, r.View().Meta().GetSeedSearch().GetStartBlock())
 }
 
-func TestSeeFinal(t *testing.T) {
+func TestFinalizedBlockNeverGoesBack(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.ok(&fsmpb.SeeFinal{Block: testFinal(1, 5)})
@@ -223,7 +223,7 @@ func TestSeeFinal(t *testing.T) {
 	require.Equal(t, uint64(2), r.View().Meta().GetFinalBlock().GetChainId(), "of another chain it is taken as it is")
 }
 
-func TestKeyAdoptedAfterTheSearchIsNotPaidFor(t *testing.T) {
+func TestAdoptedKeyGetsNoDoubleDeposit(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.ask("a", "1", 1)

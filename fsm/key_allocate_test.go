@@ -31,8 +31,9 @@ func TestNewUIDTakesOverAWaitingRequest(t *testing.T) {
 	}
 }
 
-// A pending deposit that no request reserves saves another one.
-func TestLooseKeysReplacePlannedDeposits(t *testing.T) {
+// A pending deposit whose request was withdrawn goes to another request, which then needs one
+// deposit less.
+func TestUnreservedDepositReplacesAPlannedOne(t *testing.T) {
 	t.Parallel()
 	for state, kinds := range map[string][]fsmpb.Observation_Kind{
 		"signed": {}, "sent": {sent}, "mined": {sent, mined}, "lost": {sent, lost},
@@ -67,7 +68,7 @@ func TestLooseKeysReplacePlannedDeposits(t *testing.T) {
 	}
 }
 
-func TestAllocateInvalid(t *testing.T) {
+func TestInvalidAllocationIsRefused(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	long := strings.Repeat("x", maxName+1)

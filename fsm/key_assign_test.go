@@ -8,7 +8,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestKeysThatAreFreeByTimeAloneAreNotBought(t *testing.T) {
+func TestQuarantineThatWillEndSavesADeposit(t *testing.T) {
 	t.Parallel()
 	const wait = 5 * slotMS
 	for name, quarantine := range map[string]func(*replica){
@@ -48,7 +48,7 @@ func TestKeysThatAreFreeByTimeAloneAreNotBought(t *testing.T) {
 	}
 }
 
-func TestKeysThatReturnToTheirPodAreNoLongerWaitedFor(t *testing.T) {
+func TestKeysThatReturnToTheirPodNeedReplacements(t *testing.T) {
 	t.Parallel()
 	for _, uid := range []string{"1", "its successor"} {
 		r := newReplica(t)
@@ -77,7 +77,7 @@ func TestRemotePodsOfANamespaceHaveDifferentUIDs(t *testing.T) {
 	r.ok(&fsmpb.AllocateToSigner{Pod: testPod("holds", "1"), Keys: 2})
 }
 
-func TestHistoryOfAnExportedKeyCoversThePresent(t *testing.T) {
+func TestExportedWatermarkCoversThePresent(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	keys := r.unused(1)

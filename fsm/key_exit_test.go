@@ -52,7 +52,7 @@ func TestExitsAreLimitedForEachPool(t *testing.T) {
 	require.Zero(t, r.View().ExitsToday(0))
 }
 
-func TestLimitOfExitsNeedsItsFeatureLevel(t *testing.T) {
+func TestExitLimitNeedsItsFeatureLevel(t *testing.T) {
 	t.Parallel()
 	r := newReplicaAt(t, PoolLevel)
 	keys := r.addFreeKeys(2)
@@ -94,7 +94,7 @@ func TestSubmittedExitIsAwaitedUntilTheChainShowsIt(t *testing.T) {
 	require.Nil(t, r.View().SubmittedExit(keys[0]))
 }
 
-func TestRejectionDropsOnlyAnExitThatWasRequestedOnce(t *testing.T) {
+func TestRejectedExitIsDroppedOnlyIfRequestedOnce(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	keys := r.addFreeKeys(2)

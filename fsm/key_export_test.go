@@ -28,8 +28,8 @@ func TestRetiredKeysReturnIntoQuarantine(t *testing.T) {
 	require.Empty(t, r.toSign(), "no second deposit")
 }
 
-// Members of the version before apply the same entries.
-func TestImportsAreDecidedAsBeforeAtLevel3(t *testing.T) {
+// During an upgrade, members of the previous version apply the same entries.
+func TestImportsAtLevel3AreDecidedAsBefore(t *testing.T) {
 	t.Parallel()
 	r := &replica{StateMachine: New(), t: t, term: 1}
 	r.ok(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c"})

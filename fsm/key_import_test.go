@@ -70,7 +70,7 @@ func TestConfirmedKeysAreAssignedWithoutADeposit(t *testing.T) {
 	require.Equal(t, 1, r.keysIn(fsmpb.KeyState_KEY_STATE_RESTING), "the other key still rests")
 }
 
-func TestConfirmedKeysWaitInClusterTime(t *testing.T) {
+func TestConfirmedKeysStayQuarantinedInClusterTime(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	keys := pubkeys(100, 3)
@@ -96,7 +96,7 @@ func TestConfirmedKeysWaitInClusterTime(t *testing.T) {
 	require.Equal(t, fsmpb.KeyState_KEY_STATE_FREE, r.View().Key(keys[0]).GetState())
 }
 
-func TestOneTickFreesManyImportedKeysInOrder(t *testing.T) {
+func TestTickEndsQuarantineOfImportedKeysInOrder(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	keys := pubkeys(100, 5)
@@ -110,7 +110,7 @@ func TestOneTickFreesManyImportedKeysInOrder(t *testing.T) {
 	require.Equal(t, 3, r.keysIn(fsmpb.KeyState_KEY_STATE_FREE))
 }
 
-func TestConfirmStoppedRefused(t *testing.T) {
+func TestConfirmStoppedNeedsProofAndFence(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	derived := r.addFreeKeys(1)[0]
@@ -151,7 +151,7 @@ func TestConfirmStoppedRefused(t *testing.T) {
 	}
 }
 
-func TestImportRefused(t *testing.T) {
+func TestInvalidImportIsRefused(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	good := &fsmpb.ImportedKey{Pubkey: pubkey(1), Sealed: ciphertextUnder(1, "s")}
@@ -189,7 +189,7 @@ func TestImportOfKnownKeysChangesNothing(t *testing.T) {
 }
 
 // An imported key may belong to a later index of the seed.
-func TestGenerationSkipsImportedKeys(t *testing.T) {
+func TestGenerateKeysSkipsImportedKeys(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.importNew(pubkey(0), pubkey(2))

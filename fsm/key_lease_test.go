@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestNextUIDWithWatermarksNeedsNoWait(t *testing.T) {
+func TestSuccessorWithWatermarksSkipsTheQuarantine(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name     string
@@ -57,7 +57,7 @@ func TestNextUIDWithWatermarksNeedsNoWait(t *testing.T) {
 	}
 }
 
-func TestObservePods(t *testing.T) {
+func TestPodObservationsStartAndEndAQuarantine(t *testing.T) {
 	t.Parallel()
 	terminated := &fsmpb.Proof{Kind: fsmpb.Proof_KIND_POD_TERMINATED, By: "n1", Detail: "all 2 containers ended"}
 	outOfService := &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OUT_OF_SERVICE, By: "n1"}
@@ -130,8 +130,8 @@ func TestObservePods(t *testing.T) {
 	}
 }
 
-// The taint proves nothing if the Kubernetes node's UID was recorded after it.
-func TestOutOfServiceNeedsARecord(t *testing.T) {
+// The taint out-of-service is proof only if the Kubernetes node's UID was recorded earlier.
+func TestOutOfServiceProofNeedsARecordedNodeUID(t *testing.T) {
 	t.Parallel()
 	for name, recorded := range map[string]*fsmpb.PodObservation{
 		"never seen":  nil,
@@ -166,8 +166,9 @@ func TestOutOfServiceNeedsARecord(t *testing.T) {
 	}
 }
 
-// The reason for a slow termination goes when it ends, or when the keys are quarantined.
-func TestHolderThatTakesItsTime(t *testing.T) {
+// An allocation says why its pod is slow to terminate. That reason is cleared when its cause ends,
+// or when the keys go into quarantine.
+func TestTerminatingHolderHasAReasonUntilItEnds(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.addFreeKeys(1)
@@ -198,7 +199,7 @@ func TestHolderThatTakesItsTime(t *testing.T) {
 	require.Empty(t, a.GetCode()+a.GetDetail(), "what was said of its holding is no reason of its rest")
 }
 
-func TestObservePodsRefusesWhatProvesNothing(t *testing.T) {
+func TestPodObservationWithInvalidProofIsRefused(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	pod := testPod("a", "1")
@@ -217,7 +218,7 @@ func TestObservePodsRefusesWhatProvesNothing(t *testing.T) {
 	})
 }
 
-func TestEndOfAHolderWithdrawsWhatItWaitsFor(t *testing.T) {
+func TestPodEndOrLeaseExpiryWithdrawsItsRequest(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(*replica){
 		"lease": func(r *replica) { r.ok(&fsmpb.Tick{ElapsedMs: 1000}) },

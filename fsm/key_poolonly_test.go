@@ -21,7 +21,7 @@ func (r *replica) askPool(name, uid string, n uint32) Allocated {
 }
 
 // A request that the pool cannot fill is refused, and no key is taken.
-func TestPoolOnly(t *testing.T) {
+func TestPoolOnlyRequestTakesAllKeysOrNone(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.addFreeKeys(3)
@@ -30,13 +30,13 @@ func TestPoolOnly(t *testing.T) {
 	require.Len(t, r.View().Allocation("ns", "a").GetKeys(), 2)
 	r.refused(PoolShort, poolOnly("b", "1", 2))
 
-	// A top-up is a request like others; a repeat needs nothing.
+	// A request for more keys follows the same rule. A repeated request needs no further keys.
 	r.refused(PoolShort, poolOnly("a", "1", 4))
 	require.Nil(t, r.askPool("a", "1", 2).Request)
 	require.Nil(t, r.askPool("a", "1", 3).Request)
 	require.Len(t, r.View().Allocation("ns", "a").GetKeys(), 3)
 
-	// A pod's own keys do not count, for the same UID and for the next one.
+	// The pod's own keys need not come from the free keys, for the same UID or for the next one.
 	r.free("a", nil, 0)
 	r.refused(PoolShort, poolOnly("a", "1", 4))
 	require.Equal(t, fsmpb.AllocationState_ALLOCATION_STATE_RESTING,
@@ -52,7 +52,7 @@ func TestPoolOnly(t *testing.T) {
 }
 
 // Requests from before deposits were disabled continue, and can be joined.
-func TestPoolOnlyJoinsWhatWaits(t *testing.T) {
+func TestPoolOnlyRequestJoinsAnEarlierOne(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.ask("a", "1", 3)
@@ -86,7 +86,7 @@ func (l *ledger) short(t rapid.TB, c *fsmpb.Allocate, refused bool, before, afte
 	joins := request.GetPod().GetUid() == uid && request.GetKeys() >= c.GetKeys()
 	free := map[string]bool{}
 	for pubkey, k := range before.keys {
-		// A paused key counts as due instead.
+		// A paused key is not counted here, because stateCopy.due counts it.
 		if k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && k.GetReservedBy() == "" && !before.isSetAside(k) {
 			free[pubkey] = true
 		}

@@ -74,7 +74,7 @@ func TestTickEndsManyQuarantinesInOrder(t *testing.T) {
 	require.Len(t, r.View().Allocation("ns", "d").GetKeys(), 3)
 }
 
-func TestEndlessWait(t *testing.T) {
+func TestQuarantineEndDoesNotOverflow(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.addFreeKeys(1)
@@ -85,7 +85,7 @@ func TestEndlessWait(t *testing.T) {
 	require.NotNil(t, r.View().Allocation("ns", "a"), "the sum must not wrap around to the past")
 }
 
-func TestReleaseRefused(t *testing.T) {
+func TestReleaseNeedsTheCurrentFenceAndValidProof(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.addFreeKeys(1)
@@ -132,7 +132,7 @@ func TestReleaseRefused(t *testing.T) {
 	}
 }
 
-func TestWithdrawNamesTheUID(t *testing.T) {
+func TestWithdrawingARequestNeedsItsUID(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.addFreeKeys(1)
@@ -157,7 +157,7 @@ func TestWithdrawNamesTheUID(t *testing.T) {
 	require.Len(t, r.View().Allocation("ns", "a").GetKeys(), 1)
 }
 
-func TestWithdrawWhileDepositsAreOnTheirWay(t *testing.T) {
+func TestWithdrawingARequestKeepsSignedDeposits(t *testing.T) {
 	t.Parallel()
 	const (
 		planned = fsmpb.Observation_KIND_UNSPECIFIED

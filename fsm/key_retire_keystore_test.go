@@ -17,7 +17,7 @@ func (r *replica) retireByForce(keys ...[]byte) {
 	r.ok(&fsmpb.RetireKeys{Pubkeys: keys, Reason: RetiredOperator, Force: true})
 }
 
-func TestOnlyAnOperatorConfirmsTheStopOfAFormerHolder(t *testing.T) {
+func TestFormerHolderNeedsOperatorConfirmation(t *testing.T) {
 	t.Parallel()
 	for _, level := range []uint32{HistoryLevel, GenesisLevel} {
 		r := newReplicaAt(t, level)
@@ -82,8 +82,9 @@ func TestKeyWithTwoFormerHoldersWaitsForBoth(t *testing.T) {
 	require.Equal(t, 1, r.keysIn(stateFree))
 }
 
-// Only a resume checks whether the key still signs.
-func TestPauseOfARestoreOutlastsItsPod(t *testing.T) {
+// The pause must stay after the pod has stopped, because only a resume checks on the chain whether
+// the key still signs.
+func TestPauseAfterARestoreOutlastsItsPod(t *testing.T) {
 	t.Parallel()
 	for _, level := range []uint32{HistoryLevel, GenesisLevel} {
 		r := newReplicaAt(t, level)
@@ -115,7 +116,7 @@ func TestSecondRestoreKeepsTheOperatorsReason(t *testing.T) {
 		r.View().Pause(KeyTarget(key)).GetReason())
 }
 
-func TestReleaseOfTheSignersKeysSaysNothingOfAKeystore(t *testing.T) {
+func TestFormerHolderIsNotClearedByAReleaseWithoutProof(t *testing.T) {
 	t.Parallel()
 	for _, p := range []*fsmpb.Proof{nil, proof()} {
 		r := newReplica(t)
@@ -134,7 +135,7 @@ func TestReleaseOfTheSignersKeysSaysNothingOfAKeystore(t *testing.T) {
 	}
 }
 
-func TestHistoryOfAdoptedKeyNamesItsPodAfterEachRestore(t *testing.T) {
+func TestKeyHistoryNamesThePodAfterEachRestore(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	backup := snapshot(t, r.View())
@@ -159,7 +160,7 @@ func TestHistoryOfAdoptedKeyNamesItsPodAfterEachRestore(t *testing.T) {
 }
 
 // The pool stopped counting the key when it dropped the key's unsigned deposit.
-func TestKeyThatAThirdPartyPaidForCountsWhenItReturns(t *testing.T) {
+func TestThirdPartyKeyCountsForItsPoolOnReturn(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.putPool("a", maxKeys(1))

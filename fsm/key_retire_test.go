@@ -90,7 +90,7 @@ func TestRetiringTheLastKeyEndsAnAllocation(t *testing.T) {
 	require.Nil(t, r.View().Request("ns", "a"))
 }
 
-func TestRetiringKeepsARequestWhole(t *testing.T) {
+func TestRetiredKeyIsReplacedInItsRequest(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	keys := r.addFreeKeys(3)
@@ -108,7 +108,7 @@ func TestRetiringKeepsARequestWhole(t *testing.T) {
 	require.Equal(t, keys[1], r.View().Allocation("ns", "a").GetKeys()[0])
 }
 
-func TestRetiringAndDeposits(t *testing.T) {
+func TestRetiredKeyGetsNoNewDeposit(t *testing.T) {
 	t.Parallel()
 	r, keys := planned(t, 4)
 	r.sign(keys[1], keys[2], keys[3])
@@ -128,7 +128,7 @@ func TestRetiringAndDeposits(t *testing.T) {
 	require.Equal(t, 4, r.View().Shortfall(), "the request takes others")
 }
 
-func TestOperatorsRetireWhatIsInUseOnlyWithForce(t *testing.T) {
+func TestRetiringAKeyInUseNeedsForce(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	keys := r.addFreeKeys(3)
@@ -150,7 +150,7 @@ func TestOperatorsRetireWhatIsInUseOnlyWithForce(t *testing.T) {
 	r.refused(Invalid, &fsmpb.RetireKeys{Pubkeys: keys[:1], Reason: "bored"})
 }
 
-func TestValidatorStatusIsKept(t *testing.T) {
+func TestValidatorStatusIsStored(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	key := r.addFreeKeys(1)[0]
@@ -207,7 +207,7 @@ func TestImportedKeysAreRetiredInQuarantine(t *testing.T) {
 }
 
 // Every way to assign keys must skip retired ones.
-func TestRetiredKeysComeBackByNoPath(t *testing.T) {
+func TestRetiredKeysAreNeverAssignedAgain(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	keys := r.addFreeKeys(4)
@@ -235,7 +235,7 @@ func TestRetiredKeysComeBackByNoPath(t *testing.T) {
 	require.NotEqual(t, b, r.View().Allocation("ns", "b").GetKeys())
 }
 
-func TestTheFirstReasonStays(t *testing.T) {
+func TestRetiredKeyKeepsItsFirstReason(t *testing.T) {
 	t.Parallel()
 	r, keys := planned(t, 1)
 	r.sign(keys[0])

@@ -23,7 +23,7 @@ func (r *replica) spares(free, onTheirWay, planned int) {
 		"free, on their way, planned")
 }
 
-func TestSpareKeysAreKept(t *testing.T) {
+func TestSpareKeysAreReplenished(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.wantSpare(3)
@@ -54,7 +54,7 @@ func TestSpareKeysAreKept(t *testing.T) {
 	require.Equal(t, 3, r.keysIn(fsmpb.KeyState_KEY_STATE_GENERATED))
 }
 
-func TestFewerSpareKeys(t *testing.T) {
+func TestSpareKeysCanBeReduced(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.wantSpare(4)
@@ -76,7 +76,7 @@ func TestFewerSpareKeys(t *testing.T) {
 }
 
 // Requests are served before spare keys: with keys and with deposits.
-func TestRequestsComeBeforeSpares(t *testing.T) {
+func TestSpareKeysYieldToRequests(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.wantSpare(2)
@@ -104,7 +104,7 @@ func TestRequestsComeBeforeSpares(t *testing.T) {
 }
 
 // A spare key with a lost deposit is replaced. Its deposit is repeated only for a request.
-func TestSpareIsLost(t *testing.T) {
+func TestSpareKeyWithALostDepositIsReplaced(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.wantSpare(1)
@@ -122,7 +122,7 @@ func TestSpareIsLost(t *testing.T) {
 }
 
 // A spare key with a third-party deposit is retired and replaced.
-func TestSpareIsRetired(t *testing.T) {
+func TestSpareKeyWithAThirdPartyDepositIsReplaced(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.wantSpare(1)
@@ -132,7 +132,7 @@ func TestSpareIsRetired(t *testing.T) {
 	require.Equal(t, [][]byte{pubkey(1)}, r.toSign())
 }
 
-func TestImportedKeyIsASpare(t *testing.T) {
+func TestImportedKeyCountsAsASpareKey(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.wantSpare(2)
@@ -143,7 +143,7 @@ func TestImportedKeyIsASpare(t *testing.T) {
 	r.spares(1, 0, 1)
 }
 
-// checkSpares counts with plain sets.
+// checkSpares counts the spare keys independently, and compares that with the state machine.
 func (l *ledger) checkSpares(t rapid.TB, after *stateCopy) {
 	t.Helper()
 	have := after.due("")
@@ -156,7 +156,7 @@ func (l *ledger) checkSpares(t rapid.TB, after *stateCopy) {
 			generated++
 		case k.GetReservedBy() != "":
 		case k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && after.isSetAside(k):
-			// The call of due has counted this key.
+			// stateCopy.due has already counted this key.
 		case k.GetState() == fsmpb.KeyState_KEY_STATE_FREE:
 			have++
 		case k.GetState() != fsmpb.KeyState_KEY_STATE_DEPOSITING:
@@ -178,7 +178,7 @@ func drawSpares(t *rapid.T, _ *stateCopy) proto.Message {
 	return &fsmpb.SetSpareKeys{Keys: rapid.SampledFrom([]uint32{0, 0, 1, 2, 3, 5, MaxSpareKeys + 1}).Draw(t, "spares")}
 }
 
-func TestCheckFindsSpares(t *testing.T) {
+func TestCheckDetectsWrongSpareKeyCounts(t *testing.T) {
 	t.Parallel()
 	for wanted, found := range map[uint32]string{
 		1: "2 deposits are planned for nobody",

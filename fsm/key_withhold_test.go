@@ -25,7 +25,7 @@ func (r *replica) disclose(name string, n uint32) *Refusal {
 	return got.Withheld
 }
 
-func TestPausedKeyIsNotAssignedInPlaceOfHealthyOnes(t *testing.T) {
+func TestPausedKeyIsNotAssigned(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	keys := r.addFreeKeys(3)
@@ -72,7 +72,7 @@ func (r *replica) ranElsewhere(key []byte, checkChain bool) {
 	})
 }
 
-func TestKeyThatRanElsewhereLeavesTheSignerOnlyAfterTheWait(t *testing.T) {
+func TestKeyThatRanElsewhereWaitsBeforeAKeystore(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.putPool("shared", sharedAt(1))
@@ -92,8 +92,8 @@ func TestKeyThatRanElsewhereLeavesTheSignerOnlyAfterTheWait(t *testing.T) {
 	require.Equal(t, 2, r.keysIn(stateFree))
 }
 
-// Below the level, a pod could be assigned a key that runs elsewhere.
-func TestUpgradeMarksPausedKeysAndWithholdsAssignedOnes(t *testing.T) {
+// Below SafeguardLevel, a pod could be assigned a key that runs elsewhere.
+func TestUpgradeWithholdsPausedKeys(t *testing.T) {
 	t.Parallel()
 	r := newReplicaAt(t, PoolLevel)
 	keys := r.addFreeKeys(3)
@@ -111,7 +111,7 @@ func TestUpgradeMarksPausedKeysAndWithholdsAssignedOnes(t *testing.T) {
 	require.Nil(t, r.disclose("p", 1))
 }
 
-func TestRestorePausesAKeyWhoseCheckItInterrupts(t *testing.T) {
+func TestRestorePausesAKeyDuringItsChainCheck(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	key := r.addFreeKeys(1)[0]
@@ -121,7 +121,7 @@ func TestRestorePausesAKeyWhoseCheckItInterrupts(t *testing.T) {
 	require.Equal(t, fsmpb.Pause_CAUSE_RUNS_ELSEWHERE, r.View().Pause(KeyTarget(key)).GetCause())
 }
 
-func TestRestorePausesAKeyThatWasUsedElsewhereAfterTheBackup(t *testing.T) {
+func TestRestorePausesAKeyUsedElsewhereSinceTheBackup(t *testing.T) {
 	t.Parallel()
 	exportAndImport := func(r *replica, key []byte) {
 		r.ok(&fsmpb.ExportKeys{ExportId: "e", Pubkeys: [][]byte{key}})
@@ -209,7 +209,7 @@ func TestPoolWithoutKeystoresKeepsItsSecrets(t *testing.T) {
 	require.Equal(t, "tester", r.View().Pool("a").GetKeystoresAllowedBy())
 }
 
-func TestEndOfAQuarantineKeepsTheLaterProof(t *testing.T) {
+func TestQuarantineEndKeepsTheLaterProof(t *testing.T) {
 	t.Parallel()
 	r := newReplicaAt(t, PoolLevel)
 	key := r.addFreeKeys(1)[0]

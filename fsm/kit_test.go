@@ -56,7 +56,7 @@ func ciphertextUnder(term uint32, text string) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, term), text...)
 }
 
-// command wraps the body as decided in the session.
+// command returns a command with this body, as the leader of this session would propose it.
 func command(session uint64, wall int64, body proto.Message) *fsmpb.Command {
 	c := &fsmpb.Command{
 		Version: CommandVersion, Session: session, WallMs: wall,

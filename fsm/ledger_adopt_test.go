@@ -21,14 +21,14 @@ func searchName(s *fsmpb.SeedSearch) string {
 	return string(accountKey(s.GetChainId(), s.GetContract())) + string(s.GetGenesisHash())
 }
 
-// adopt follows a part of the search. Keys that have a signed deposit, a holder or an import are
-// not adopted.
+// adopt updates the ledger for one part of the seed search. Keys that have a signed deposit, a
+// holder or an import are not adopted.
 func (l *ledger) adopt(t rapid.TB, c *fsmpb.AdoptKeys, before *stateCopy) {
 	t.Helper()
 	name := searchName(c.GetSearch())
 	s := l.searches[name]
 	if start := c.GetSearch().GetStartBlock(); s == nil || l.latest != name || start < s.start {
-		// the search started again: another contract, or fewer known events
+		// The search has started again, for another contract or from an earlier block.
 		s = &searched{start: start}
 		l.searches[name] = s
 	} else {

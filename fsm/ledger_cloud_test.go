@@ -13,9 +13,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// TestAnyCloudSequence is [TestAnySequence] for logical clouds: several state machines apply
-// the same random commands, and are compared with a simple ledger.
-func TestAnyCloudSequence(t *testing.T) {
+// TestCloudCommandsInAnySequence is [TestValidatorCommandsInAnySequence] for logical clouds:
+// several state machines apply the same random commands, and are compared with a simple ledger.
+func TestCloudCommandsInAnySequence(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) { anyCloudSequence(t) })
 }
@@ -107,8 +107,8 @@ func (l *cloudLedger) check(t rapid.TB, before *View, c *fsmpb.Command, res Resu
 	}
 }
 
-// checkCloudLevel checks that the level never changes, and that level 0 gives a leader nothing to
-// do.
+// checkCloudLevel checks that a cloud's EMCO level never changes, and that a cloud of level 0 (an
+// admin cloud) gives the leader nothing to do.
 func checkCloudLevel(t rapid.TB, before *View, cloud *fsmpb.LogicalCloud, after *View) {
 	t.Helper()
 	project := cloud.GetProject()
@@ -145,7 +145,8 @@ func checkKept(t rapid.TB, before *View, a *fsmpb.ActOnCloud, after *View) {
 	}
 }
 
-// checkStop checks that a stop ends the wait, and changes neither credentials nor pending removals.
+// checkStop checks that the action stop ends a pending action as failed, and changes neither
+// credentials nor pending removals.
 func checkStop(t rapid.TB, before *View, a *fsmpb.ActOnCloud, after *View) {
 	t.Helper()
 	if a.GetAction() != stopAction {
@@ -216,7 +217,7 @@ func (l *cloudLedger) certificates(t rapid.TB, cloud *fsmpb.LogicalCloud, after 
 	}
 }
 
-// accepted follows a command that was not refused.
+// accepted updates the ledger for a command that was not refused.
 func (l *cloudLedger) accepted(t rapid.TB, before *View, c *fsmpb.Command) {
 	t.Helper()
 	switch {

@@ -16,11 +16,13 @@ import (
 type imported struct {
 	sealed  string
 	adopted bool
-	// paid: the cluster derived the key and paid for it, and an import has ended its retirement.
+	// paid is set if the cluster derived the key and paid for it, and an import has ended its
+	// retirement.
 	paid      bool
 	confirmed bool
 	deadline  uint64
-	// unchecked: the chain has not shown it to be inactive; active: it has shown the opposite.
+	// unchecked is set until the chain shows that the validator is inactive. active is set if the
+	// chain has shown that it is active.
 	unchecked, active bool
 }
 
@@ -156,7 +158,8 @@ func drawImport(t *rapid.T, w *stateCopy) proto.Message {
 	return c
 }
 
-// drawStopped mostly confirms a key in quarantine since its import.
+// drawStopped draws a ConfirmStopped, usually for a key that has been in quarantine since its
+// import.
 func drawStopped(t *rapid.T, w *stateCopy) proto.Message {
 	var keys [][]byte
 	for _, pubkey := range slices.Sorted(maps.Keys(w.keys)) {

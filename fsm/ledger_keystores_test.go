@@ -12,7 +12,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// keystore says that the pause of a key lists a pod.
+// keystore is a former holder that a key's pause lists, because that pod may still have the
+// keystore.
 type keystore struct{ key, pod string }
 
 func nameAndUID(p *fsmpb.Pod) string { return p.FullName() + " " + p.GetUid() }
@@ -62,9 +63,9 @@ func requireKeystoresFollowTheirPods(t rapid.TB, before *stateCopy, c *fsmpb.Com
 	}
 }
 
-// TestAnySequenceOfFormerHolders draws only the commands that list pods in pauses and take them
-// off. TestAnySequence has no restores, and seldom gives a pause two pods or two reasons.
-func TestAnySequenceOfFormerHolders(t *testing.T) {
+// This test draws only the commands that add former holders to pauses, or remove them. The general
+// property test has no restores, and seldom gives a pause two pods or two reasons.
+func TestFormerHoldersInAnySequence(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		h := &formerHolders{t: t, r: newReplicaAt(t, HistoryLevel), byOperator: map[string]bool{}}

@@ -17,8 +17,8 @@ type watched struct {
 	lease, leaseWait          uint64 // cluster time at which the lease expires, 0 without one
 }
 
-// observePods follows observations: only proof ends a quarantine, and another Kubernetes
-// cluster proves nothing about a node.
+// observePods updates the ledger for observations of pods. Only proof ends a quarantine, and
+// another Kubernetes cluster proves nothing about a Kubernetes node.
 func (l *ledger) observePods(c *fsmpb.ObservePods, before *stateCopy) {
 	fences := map[string]uint64{}
 	for name, a := range before.allocations {
@@ -85,7 +85,7 @@ func (l *ledger) renewLease(t rapid.TB, c *fsmpb.RenewLease, res Result) {
 	require.Equal(t, h.lease, res.Value)
 }
 
-// endLeases follows expired leases.
+// endLeases updates the ledger for expired leases.
 func (l *ledger) endLeases() {
 	for _, h := range l.pods {
 		if h.lease > 0 && !h.proven && l.clock >= h.lease {
@@ -95,8 +95,8 @@ func (l *ledger) endLeases() {
 	}
 }
 
-// trackPods covers a pod's next UID, which gets its keys before the quarantine ends, if it gets all
-// of them together and imports their slashing protection or uses the remote signer.
+// trackPods checks the one exception to the quarantine. A pod's next UID may get the keys early if
+// it gets all of them, and either imports their slashing protection or uses the remote signer.
 func (l *ledger) trackPods(t rapid.TB, c *fsmpb.Command, before, after *stateCopy) {
 	t.Helper()
 	for name, h := range l.pods {
@@ -119,7 +119,7 @@ func (l *ledger) trackPods(t rapid.TB, c *fsmpb.Command, before, after *stateCop
 	}
 }
 
-// drawPods draws what a Kubernetes shows of pods that hold keys, and of others.
+// drawPods draws Kubernetes' observations of pods, with and without keys.
 func drawPods(t *rapid.T, w *stateCopy) proto.Message {
 	c := &fsmpb.ObservePods{
 		KubernetesUid: rapid.SampledFrom([]string{"k", "k", "k", "other", ""}).Draw(t, "kubernetes"),

@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// retire follows retirements. A pod without other keys no longer has an allocation.
+// retire updates the ledger for retired keys. A pod that loses its last key loses its allocation.
 func (l *ledger) retire(t rapid.TB, c *fsmpb.RetireKeys, before *stateCopy) {
 	t.Helper()
 	for _, pubkey := range c.GetPubkeys() {

@@ -7,7 +7,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// accountUse is the ledger's record of a funding account with third-party use.
+// accountUse is the ledger's record of a funding account that another party has used.
 type accountUse struct {
 	stopped bool
 	seen    uint64 // known nonces when deposits stopped
@@ -30,7 +30,7 @@ func (p *accountUse) stop(nonce uint64) {
 	}
 }
 
-// account follows commands about funding accounts and fees.
+// account updates the ledger for commands about funding accounts and fees.
 func (l *ledger) account(t rapid.TB, c *fsmpb.Command, before *stateCopy) {
 	t.Helper()
 	switch {

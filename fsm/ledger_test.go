@@ -85,7 +85,7 @@ func (w *stateCopy) holders(t rapid.TB) map[string]string {
 	return by
 }
 
-// planned counts the deposits for requests that nothing was ever signed for.
+// planned counts the deposits that are planned for requests, and were never signed.
 func (w *stateCopy) planned() int {
 	n := 0
 	for pubkey, d := range w.deposits {
@@ -97,8 +97,8 @@ func (w *stateCopy) planned() int {
 	return n
 }
 
-// due counts the unreserved keys that will be free by time alone, without those of one pod, less
-// what requests lack.
+// due counts the unreserved keys whose quarantine will end without any further action, minus the
+// keys that requests still lack. It leaves out the keys of the pod named without.
 func (w *stateCopy) due(without string) (n int) {
 	if w.meta.GetFeatureLevel() < PoolLevel {
 		return 0
@@ -130,8 +130,8 @@ func (w *stateCopy) isSetAside(k *fsmpb.Key) bool {
 	return w.meta.GetFeatureLevel() >= SafeguardLevel && slices.Contains(w.pauses, "key "+hexName(k.GetPubkey()))
 }
 
-// ledger follows the accepted commands with plain maps, and checks the state after each of
-// them.
+// ledger is a simple model of the state machine in plain maps. Each accepted command updates it,
+// and the real state is then compared with it.
 type ledger struct {
 	clock uint64
 	pods  map[string]*holding // pod name → what it holds
@@ -192,7 +192,7 @@ func newLedger() *ledger {
 	}
 }
 
-// check follows one command and compares.
+// check updates the ledger for one command, and compares the state with it.
 func (l *ledger) check(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Result, after *stateCopy) {
 	t.Helper()
 	if res.Refusal != nil {
@@ -323,7 +323,8 @@ func (l *ledger) allocate(t rapid.TB, c *fsmpb.Allocate, res Result, before, aft
 	grown := after.planned() - before.planned()
 	switch {
 	case had.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING && before.meta.GetFeatureLevel() >= PoolLevel:
-		// Others may have waited for the keys that the pod takes back.
+		// The pod takes its quarantined keys back. Requests that waited for them may now need
+		// deposits.
 	case enough || joined:
 		require.Equal(t, before.meta.GetNextDeposit(), after.meta.GetNextDeposit(), "a repeat planned deposits")
 	case had != nil && !mine:
@@ -459,7 +460,8 @@ func (l *ledger) checkAllocations(t rapid.TB, c *fsmpb.Command, before, after *s
 			p := allocateOf(c).GetPod()
 			keys := allocateOf(c).GetKeys()
 			if p != nil && p.FullName() == name {
-				// A new UID decides for itself; the same UID never asks for fewer.
+				// A new UID gets as many keys as it asks for. The same UID never gets fewer than
+				// before.
 				want = max(want, keys)
 				if before.requests[name].GetPod().GetUid() != p.GetUid() {
 					want = keys

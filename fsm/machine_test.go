@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestApplyStopsAtWhatItCanNotRead(t *testing.T) {
+func TestApplyStopsAtAnUnreadableEntry(t *testing.T) {
 	t.Parallel()
 	good := command(1, 1, &fsmpb.BeginSession{NodeId: "n"})
 	newer := proto.CloneOf(good)
@@ -70,7 +70,7 @@ func TestSessionIsTheTermOfItsEntry(t *testing.T) {
 	require.EqualValues(t, 4, r.View().Meta().GetAppliedTerm())
 }
 
-func TestMembers(t *testing.T) {
+func TestMembersAreSetAndRemoved(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	member := &fsmpb.Member{NodeId: "n1", RaftAddress: "r", ApiUrl: "u", DepositSettings: "t"}
@@ -90,7 +90,7 @@ func TestMembers(t *testing.T) {
 	}
 }
 
-func TestSecretsAreInstalledOnce(t *testing.T) {
+func TestKeyringAndSeedAreInstalledOnce(t *testing.T) {
 	t.Parallel()
 	r := &replica{StateMachine: New(), t: t, term: 1}
 	r.ok(&fsmpb.BeginSession{})
@@ -118,7 +118,7 @@ func TestRefusalIsAnError(t *testing.T) {
 	require.NoError(t, Result{}.Err())
 }
 
-func TestHostileCommands(t *testing.T) {
+func TestMalformedCommandsChangeNothing(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.refused(Invalid, &fsmpb.Allocate{})
@@ -138,7 +138,7 @@ func TestHostileCommands(t *testing.T) {
 	r.refused(Invalid, big)
 }
 
-func TestNothingHasAnEmptyName(t *testing.T) {
+func TestLookupOfAnEmptyNameFindsNothing(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.generate(1)

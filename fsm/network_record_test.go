@@ -10,14 +10,14 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestRecordedChainIDOverridesThatOfTheFundingAccounts(t *testing.T) {
+func TestRecordedChainIDOverridesFundingAccounts(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.ok(&fsmpb.SetNetwork{Network: &fsmpb.Network{ChainId: 2}})
 	require.EqualValues(t, 2, r.View().Network().GetChainId())
 }
 
-func TestChainIDIsKnownOnlyIfAllFundingAccountsAgree(t *testing.T) {
+func TestChainIDNeedsAllFundingAccountsToAgree(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	second := testAccount(1)
@@ -29,7 +29,7 @@ func TestChainIDIsKnownOnlyIfAllFundingAccountsAgree(t *testing.T) {
 	require.Zero(t, r.View().Network().GetChainId())
 }
 
-func TestWhatEitherSideDoesNotKnowIsNoContradiction(t *testing.T) {
+func TestNetworkIgnoresUnknownPartsInAComparison(t *testing.T) {
 	t.Parallel()
 	onlyChainID := &fsmpb.Network{ChainId: 1}
 	require.False(t, New().View().Contradicts(onlyChainID), "there is no funding account")
@@ -39,7 +39,7 @@ func TestWhatEitherSideDoesNotKnowIsNoContradiction(t *testing.T) {
 	require.False(t, r.View().Contradicts(onlyChainID))
 }
 
-func TestGenesisTimeWithAChainIDOrARootReplacesTheWholeRecord(t *testing.T) {
+func TestSetNetworkReplacesTheWholeRecord(t *testing.T) {
 	t.Parallel()
 	was := &fsmpb.Network{ChainId: 1, GenesisValidatorsRoot: hash32(1), GenesisTime: 100}
 	for _, set := range []*fsmpb.Network{
@@ -54,7 +54,7 @@ func TestGenesisTimeWithAChainIDOrARootReplacesTheWholeRecord(t *testing.T) {
 	}
 }
 
-func TestCommandThatLeavesTheNetworkAsItIsWritesNoAuditRecord(t *testing.T) {
+func TestUnchangedNetworkIsNotAudited(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	set := &fsmpb.SetNetwork{Network: &fsmpb.Network{ChainId: 1}}
@@ -72,7 +72,7 @@ func TestSignatureWithoutARootRecordsNoNetwork(t *testing.T) {
 	require.Nil(t, r.View().Meta().GetNetwork())
 }
 
-func TestNothingIsSignedForARootOfTheWrongLength(t *testing.T) {
+func TestGenesisRootOfTheWrongLengthIsRefused(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	keys := r.unused(1)
@@ -86,8 +86,9 @@ func TestNothingIsSignedForARootOfTheWrongLength(t *testing.T) {
 	})
 }
 
-// Every member must store the same bytes, and a copy of the network would lack such a field.
-func TestNetworkThatGetsNoGenesisTimeAddedKeepsItsUnknownFields(t *testing.T) {
+// Every member must store the same bytes. A network that was copied field by field would lose a
+// field that this version does not know.
+func TestUnchangedNetworkKeepsUnknownFields(t *testing.T) {
 	t.Parallel()
 	unknown := protowire.AppendTag(nil, 1000, protowire.VarintType)
 	unknown = protowire.AppendVarint(unknown, 1)

@@ -50,7 +50,7 @@ func requireNetworkStays(t rapid.TB, before *fsmpb.Network, c *fsmpb.Command, re
 	require.True(t, proto.Equal(want, after), "the network is %v, not %v", after, want)
 }
 
-func TestNetworkIsKnownFromResults(t *testing.T) {
+func TestNetworkIsLearnedFromDepositsAndSignatures(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	own := &fsmpb.Network{ChainId: testAccount(1).GetChainId(), GenesisValidatorsRoot: hash32(1)}
@@ -84,7 +84,7 @@ func TestNetworkIsKnownFromResults(t *testing.T) {
 	require.True(t, r.View().Contradicts(own))
 }
 
-func TestOnlyAnAdminChangesTheGenesisTime(t *testing.T) {
+func TestGenesisTimeIsChangedOnlyByAnAdmin(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	own := &fsmpb.Network{ChainId: testAccount(1).GetChainId(), GenesisValidatorsRoot: hash32(1)}

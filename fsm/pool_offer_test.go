@@ -48,7 +48,7 @@ func (r *replica) offering(n uint32) *replica {
 	return r
 }
 
-func TestBatchIsOfferedOnce(t *testing.T) {
+func TestOfferedBatchIsCreatedOnce(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t).offering(2)
 	part := offerOf("second", 2, 3)
@@ -92,7 +92,7 @@ func TestOfferedKeyIsNeitherPaidForNorDisclosed(t *testing.T) {
 	}
 }
 
-func TestFirstDepositDecidesWhoOwnsAKey(t *testing.T) {
+func TestOfferedKeyBelongsToItsFirstDeposit(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t).offering(2)
 	r.ok(inPool("x", "p", 1))
@@ -106,7 +106,7 @@ func TestFirstDepositDecidesWhoOwnsAKey(t *testing.T) {
 	r.ok(topUp("t", offered(1), 1e9))
 }
 
-func TestDepositBringsBackARetiredKeyAndItsPool(t *testing.T) {
+func TestOfferedKeyReturnsWithItsDepositAndPool(t *testing.T) {
 	t.Parallel()
 	for _, restore := range []bool{false, true} {
 		r := newReplica(t)
@@ -152,7 +152,7 @@ func TestRestoreKeepsOffers(t *testing.T) {
 	r.ok(offerOf("third", 5, 1))
 }
 
-func TestUsedSeedOffersOnlyBeyondEarlierFiles(t *testing.T) {
+func TestOffersOfAUsedSeedSkipEarlierIndexes(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.ok(search(0, 1, true))
@@ -172,7 +172,7 @@ func TestUsedSeedOffersOnlyBeyondEarlierFiles(t *testing.T) {
 	r.ok(offerOf("new", 8, 1))
 }
 
-func TestDepositIsApprovedOnlyWithTheRecordedCredentials(t *testing.T) {
+func TestDepositApprovalNeedsTheRecordedCredentials(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t).offering(1)
 	approve := func(key, credentials []byte) *fsmpb.ApproveDeposit {
@@ -211,7 +211,7 @@ func TestOfferedKeyPaysOnlyTheOwnerOfItsPool(t *testing.T) {
 	})
 }
 
-func TestOnePoolCannotUseUpAllTerms(t *testing.T) {
+func TestDepositSettingsAreLimitedForEachPool(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.putPool("greedy", external)

@@ -52,7 +52,7 @@ func (r *replica) sharedKey() []byte {
 	return r.payPools()[0]
 }
 
-func TestSharedPoolIsKeptAtItsKeys(t *testing.T) {
+func TestSharedPoolKeepsItsNumberOfKeys(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.putPool("s", sharedAt(5))
@@ -73,7 +73,7 @@ func TestSharedPoolIsKeptAtItsKeys(t *testing.T) {
 	require.Len(t, r.payPools(), 1)
 }
 
-func TestOnlyTheSecondMessageOfADutyIsALostRace(t *testing.T) {
+func TestSharedPoolRefusesDoubleVoteAndDoubleProposal(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	key := r.sharedKey()
@@ -89,7 +89,7 @@ func TestOnlyTheSecondMessageOfADutyIsALostRace(t *testing.T) {
 	require.Equal(t, records+2, r.View().Meta().GetNextAudit())
 }
 
-func TestOnlyPodsOfThePoolSign(t *testing.T) {
+func TestSharedPoolSignsOnlyForItsPods(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	key := r.sharedKey()
@@ -106,7 +106,7 @@ func TestOnlyPodsOfThePoolSign(t *testing.T) {
 	require.Empty(t, r.propose("q", key, 2, 1))
 }
 
-func TestPodHasOnePoolAndOneCustody(t *testing.T) {
+func TestPodHasOnePoolAndOneKindOfKeys(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	key := r.sharedKey()
@@ -125,7 +125,7 @@ func TestPodHasOnePoolAndOneCustody(t *testing.T) {
 	r.refused(KeyInUse, &fsmpb.ImportHistory{Histories: []*fsmpb.SigningHistory{{Pubkey: key}}})
 }
 
-func TestPoolBecomesSharedAndBack(t *testing.T) {
+func TestPoolCanStartAndStopSharing(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.putPool("s")
@@ -155,7 +155,7 @@ func TestPoolBecomesSharedAndBack(t *testing.T) {
 	require.Equal(t, NotHolder, r.propose("p", keys[1], 41, 1))
 }
 
-func TestPodsJoinAgainAfterARestore(t *testing.T) {
+func TestSharedPoolPodsJoinAgainAfterARestore(t *testing.T) {
 	t.Parallel()
 	var key []byte
 	r := restored(t, func(r *replica) { key = r.sharedKey() }, func(r *replica) { r.propose("p", key, 40, 1) })
@@ -170,7 +170,7 @@ func TestPodsJoinAgainAfterARestore(t *testing.T) {
 	require.Empty(t, r.payPools())
 }
 
-func TestOneNameJoinsOnce(t *testing.T) {
+func TestSharedPoolHasOnePodPerName(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.sharedKey()
@@ -182,7 +182,7 @@ func TestOneNameJoinsOnce(t *testing.T) {
 	r.ok(&fsmpb.SetPoolPod{Pool: "s", Pod: twin})
 }
 
-func TestWorkAndGroupOfAPodNeedTheirLevel(t *testing.T) {
+func TestPodWorkAndGroupNeedTheirFeatureLevel(t *testing.T) {
 	t.Parallel()
 	r := newReplicaAt(t, PoolLevel)
 	r.sharedKey()

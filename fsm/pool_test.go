@@ -51,7 +51,7 @@ func (r *replica) putPool(name string, options ...poolOption) {
 	r.ok(&fsmpb.PutPool{Name: name, Settings: poolSettings(1, options...)})
 }
 
-// signedFor is a deposit with the key's terms.
+// signedFor returns a signed deposit with the key's deposit settings.
 func signedFor(v *View, nonce uint64, key []byte) *fsmpb.SignedDeposit {
 	s := signed(nonce, key)
 	if t := v.TermsOf(v.Key(key)); t != nil {
@@ -121,7 +121,7 @@ func TestKeysReturnOnlyToTheirPool(t *testing.T) {
 	require.Equal(t, 2, r.View().Shortfall(), "a successor in another pool gets none of its predecessor's keys")
 }
 
-func TestBadInputForPoolsStoresNothing(t *testing.T) {
+func TestInvalidPoolCommandsStoreNothing(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.putPool("a")
@@ -179,7 +179,7 @@ func TestPoolsNeedTheirFeatureLevel(t *testing.T) {
 	}
 }
 
-func TestDepositHasThePresentTermsOfItsPool(t *testing.T) {
+func TestDepositUsesTheCurrentSettingsOfItsPool(t *testing.T) {
 	t.Parallel()
 	former := poolSettings(1)
 	present := poolSettings(2, func(s *fsmpb.PoolSettings) {
@@ -220,7 +220,7 @@ func TestDepositHasThePresentTermsOfItsPool(t *testing.T) {
 	}
 }
 
-func TestSignedDepositKeepsItsTerms(t *testing.T) {
+func TestSignedDepositKeepsItsSettings(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.putPool("a", sharedAt(2))
@@ -310,7 +310,7 @@ func TestAdoptedKeysWaitForTheirPool(t *testing.T) {
 	require.Len(t, r.payPools(), 1)
 }
 
-func TestKeyWithAReplacedDepositKeepsItsPoolInARestore(t *testing.T) {
+func TestRestoreKeepsThePoolOfAReplacedDeposit(t *testing.T) {
 	t.Parallel()
 	r := restored(t, func(r *replica) {
 		r.putPool("a", sharedAt(1))
@@ -322,7 +322,7 @@ func TestKeyWithAReplacedDepositKeepsItsPoolInARestore(t *testing.T) {
 	require.EqualValues(t, 1, r.View().Pool("a").GetCounted())
 }
 
-func TestPoolOfTheLostHistoryDoesNotPayForItsLostKeys(t *testing.T) {
+func TestRestoredPoolDoesNotPayForItsLostKeys(t *testing.T) {
 	t.Parallel()
 	r := restored(t, func(r *replica) { r.unused(2) }, func(r *replica) {
 		r.putPool("a")
@@ -335,7 +335,7 @@ func TestPoolOfTheLostHistoryDoesNotPayForItsLostKeys(t *testing.T) {
 	require.Empty(t, r.payPools())
 }
 
-func TestMoveKeys(t *testing.T) {
+func TestMoveKeysBetweenPools(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	keys := r.unused(6)
@@ -360,7 +360,7 @@ func TestMoveKeys(t *testing.T) {
 	r.refused(KeyInUse, &fsmpb.MoveKeys{Pool: "a", Pubkeys: keys[:1]})
 }
 
-func TestShrink(t *testing.T) {
+func TestAllocationShrinksOnlyOnRequest(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	keys := r.unused(3)

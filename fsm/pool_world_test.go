@@ -15,10 +15,10 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// TestPoolsInAnyHistory lets admins, pods, the funding account and other payers act in any order,
-// while backups are restored over the cluster or into an empty one. The ledger is what no restore
-// takes back: the chain, the deposit data that was handed out, and signatures. Admins make any
-// change, but name the true pool of an unplaced key, and all files.
+// Admins, pods, the funding account and other payers act in any order, while backups are restored
+// over the cluster or into an empty one. The test records what no restore can undo: the chain, the
+// deposit data that was given out, and signatures. Admins may make any change, with two limits:
+// they name the true pool of an adopted key, and they register all files of deposit data.
 func TestPoolsInAnyHistory(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) { anyPools(t) })
@@ -37,7 +37,7 @@ type owners struct {
 	files   map[string]depositFile // public key → the deposit data that was issued
 	roots   map[string]byte        // public key and slot → the block that was signed
 
-	// Of the present history.
+	// The fields from here on describe the cluster's state since the last restore.
 	settings map[string]*fsmpb.PoolSettings
 	// public key → the credentials for its planned deposit, which follow its pool until it is
 	// signed
@@ -97,7 +97,7 @@ func anyPools(t *rapid.T) *replica {
 
 func (o *owners) view() *View { return o.r.View() }
 
-// reload begins a history.
+// reload reads those fields again from the cluster's state, as after a restore.
 func (o *owners) reload() {
 	o.settings = map[string]*fsmpb.PoolSettings{}
 	o.planned = map[string][]byte{}
@@ -191,7 +191,7 @@ func (o *owners) isPaidRightly(f depositFile) bool {
 		f.key.GetStake().GetCredentials())
 }
 
-// keys returns the keys that fit, by public key.
+// keys returns the keys for which fits is true, ordered by public key.
 func (o *owners) keys(fits func(*fsmpb.Key) bool) []*fsmpb.Key {
 	return slices.DeleteFunc(slices.Collect(o.view().Keys(nil)), func(k *fsmpb.Key) bool { return !fits(k) })
 }
@@ -594,10 +594,10 @@ func (o *owners) importKey(key []byte) {
 	})
 }
 
-// undoRetirement retires a key by mistake, and brings it back. The confirmation is about validators
-// outside the cluster.
+// undoRetirement retires a key by mistake while a pod has it, and imports it again. The operator's
+// confirmation covers only validators outside the cluster, and not that pod.
 func (o *owners) undoRetirement() {
-	// Other steps too rarely add up to a keystore.
+	// Random steps seldom give a pod a keystore, so this step does it first.
 	first := o.pod()
 	o.askAs(first, DefaultPool)
 	o.pay()
@@ -745,7 +745,7 @@ func (o *owners) checkDecision(p *fsmpb.Pod, k *fsmpb.Key, root byte, refusal *R
 
 func (o *owners) backup() { o.backups = append(o.backups, snapshot(o.t, o.view())) }
 
-// restart goes on with the snapshot of the state.
+// restart replaces the state machine by one that has loaded its snapshot.
 func (o *owners) restart() {
 	m := New()
 	require.NoError(o.t, m.Restore(bytes.NewReader(snapshot(o.t, o.view()))))
@@ -811,7 +811,7 @@ func (o *owners) confirm() {
 	}
 }
 
-// requireNoStakeForgotten does what is left to do, and compares the keys with the chain.
+// requireNoStakeForgotten finishes all pending work, and then compares the keys with the chain.
 func (o *owners) requireNoStakeForgotten() {
 	for _, step := range []func(){o.confirm, o.observe, o.judge, o.register, o.place, o.stopped, o.tick} {
 		step()

@@ -26,10 +26,10 @@ import (
 //
 // Most draws fit the current state, because commands that are all refused would prove little.
 
-// TestAnySequence applies random commands to several state machines. One applies them singly
-// and is compared with the ledger after each; the others apply them in batches, and are
+// TestValidatorCommandsInAnySequence applies random commands to several state machines. One applies
+// them singly and is compared with the ledger after each; the others apply them in batches, and are
 // replaced now and then by the snapshot of another.
-func TestAnySequence(t *testing.T) {
+func TestValidatorCommandsInAnySequence(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) { anySequence(t) })
 }
@@ -356,7 +356,7 @@ func drawObserve(t *rapid.T, w *stateCopy) proto.Message {
 	return c
 }
 
-// onward returns the next observation of a deposit without problems.
+// onward returns the observation that moves a deposit one step toward final.
 func onward(pubkey []byte, d *fsmpb.Deposit) *fsmpb.Observation {
 	next := map[fsmpb.DepositState]fsmpb.Observation_Kind{
 		fsmpb.DepositState_DEPOSIT_STATE_SIGNED: fsmpb.Observation_KIND_SENT,

@@ -141,7 +141,7 @@ func (r refusalReason) refuse(values ...any) *Refusal {
 	detail.WriteString(r.name)
 	for i, argument := range strings.Fields(r.arguments) {
 		if argument != "_" {
-			//nolint:gosec // TestReasonsHaveMessages counts them
+			//nolint:gosec // TestRefusalReasonsHaveMessages counts them
 			detail.WriteString(audit.Argument(argument, values[i]))
 		}
 	}

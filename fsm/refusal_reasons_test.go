@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/refusaltext"
 )
 
-func TestReasonsHaveMessages(t *testing.T) {
+func TestRefusalReasonsHaveMessages(t *testing.T) {
 	t.Parallel()
 	for name, why := range reasons {
 		var values []any
@@ -28,9 +28,9 @@ func TestReasonsHaveMessages(t *testing.T) {
 	}
 }
 
-// Records from before feature level 2 have these texts, and their hashes. Reasons that are
-// added need none.
-func TestOldTextsAreKept(t *testing.T) {
+// Audit records from before feature level 2 contain these texts, and their hashes cover them. A new
+// reason needs no such text.
+func TestRefusalTextsOfLevel1NeverChange(t *testing.T) {
 	t.Parallel()
 	var texts []string
 	for _, why := range reasons {

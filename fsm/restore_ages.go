@@ -40,7 +40,7 @@ import (
 //
 // # A timeline with two restores
 //
-// The pools a, b and c pay their fees to the address X. TestTimelineOfTwoRestores runs this
+// The pools a, b and c pay their fees to the address X. TestRestoreTimelineOfTwoBackups runs this
 // example.
 //
 //	day        event                                    the running state has seen

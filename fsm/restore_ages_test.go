@@ -32,8 +32,8 @@ func (r *replica) requireRival(recipient byte, unordered bool) {
 	require.Equal(r.t, unordered, d.GetUnordered())
 }
 
-// TestTimelineOfTwoRestores plays the timeline at the head of restore_ages.go.
-func TestTimelineOfTwoRestores(t *testing.T) {
+// TestRestoreTimelineOfTwoBackups plays the timeline at the head of restore_ages.go.
+func TestRestoreTimelineOfTwoBackups(t *testing.T) {
 	t.Parallel()
 	x := bytes.Repeat([]byte{1}, addressLength)
 	y := bytes.Repeat([]byte{2}, addressLength)
@@ -68,7 +68,7 @@ func TestTimelineOfTwoRestores(t *testing.T) {
 	require.Equal(t, y, r.View().Pool("a").GetSettings().GetFeeRecipient())
 }
 
-func TestBackupsOfAnyLevelAreOrdered(t *testing.T) {
+func TestRestoreOrdersBackupsOfAnyLevel(t *testing.T) {
 	t.Parallel()
 	for level := uint32(PoolLevel); level <= FeatureLevel; level++ {
 		r := newReplicaAt(t, level)
@@ -90,7 +90,7 @@ func TestBackupsOfAnyLevelAreOrdered(t *testing.T) {
 	}
 }
 
-func TestChoicesOutlastTheRestoreThatDropsThem(t *testing.T) {
+func TestRestoreRemembersDiscardedOperatorChanges(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	monday := r.payTo(1)
@@ -113,7 +113,7 @@ func TestChoicesOutlastTheRestoreThatDropsThem(t *testing.T) {
 	require.False(t, r.View().Meta().GetRestore().GetUncompared())
 }
 
-func TestTwoHistoriesStayUnordered(t *testing.T) {
+func TestRestoreDoesNotOrderDivergedHistories(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	monday := r.payTo(1)
@@ -128,7 +128,7 @@ func TestTwoHistoriesStayUnordered(t *testing.T) {
 	r.requireRival(3, true)
 }
 
-func TestForgottenChoicesCountAsAny(t *testing.T) {
+func TestRestoreWithTooManyChangesStaysUnordered(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	monday := r.payTo(1)

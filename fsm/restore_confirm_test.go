@@ -9,8 +9,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// restored is a replica whose state, as prepare made it, was backed up, then changed
-// by later, and then restored. A session is open again.
+// restored runs prepare, takes a backup, runs later, and restores the backup. It returns the
+// replica in a new leadership session.
 func restored(t *testing.T, prepare, later func(*replica)) *replica {
 	t.Helper()
 	r := newReplica(t)
@@ -46,7 +46,7 @@ func (r *replica) confirmRestored(wait uint64) {
 	require.False(r.t, r.View().RestoreOpen())
 }
 
-func TestRestoreHoldsEverythingBack(t *testing.T) {
+func TestUnconfirmedRestoreBlocksKeysAndLeases(t *testing.T) {
 	t.Parallel()
 	r := restored(t, func(r *replica) {
 		r.addFreeKeys(2)
@@ -88,7 +88,7 @@ func TestRestoreHoldsEverythingBack(t *testing.T) {
 
 // Deposits that were signed before the backup may need a higher fee before the restore can be
 // confirmed. They keep their nonce.
-func TestReplaceDepositWhileARestoreIsOpen(t *testing.T) {
+func TestReplacementIsAllowedDuringARestore(t *testing.T) {
 	t.Parallel()
 	var key []byte
 	r := restored(t, func(r *replica) {
@@ -112,7 +112,7 @@ func TestReplaceDepositWhileARestoreIsOpen(t *testing.T) {
 }
 
 // A key's state in the backup determines its state after the restore.
-func TestRewindOfKeys(t *testing.T) {
+func TestRestoreSetsEachKeysStateFromTheBackup(t *testing.T) {
 	t.Parallel()
 	var free, held, proven, reserved, pending, retired []byte
 	r := restored(t, func(r *replica) {
@@ -179,7 +179,7 @@ func TestRewindOfKeys(t *testing.T) {
 }
 
 // Deposits made after the backup are found, and not repeated.
-func TestStakesOfTheLostHistory(t *testing.T) {
+func TestRestoreCausesNoDoubleDeposit(t *testing.T) {
 	t.Parallel()
 	var planned, replaced, lostOnce, mined []byte
 	index := func(r *replica, pubkey []byte) uint64 { return r.View().Key(pubkey).GetIndex() }
@@ -235,7 +235,7 @@ func TestStakesOfTheLostHistory(t *testing.T) {
 	require.Equal(t, uint64(IndexLeap+4), index(r, r.View().Allocation("ns", "b").GetKeys()[1]))
 }
 
-func TestAccountsAfterARestore(t *testing.T) {
+func TestRestoreSettlesEachFundingAccount(t *testing.T) {
 	t.Parallel()
 	r := restored(t, func(r *replica) { r.ok(&fsmpb.OpenAccount{Account: testAccount(2)}) }, nil)
 	r.settled(5)
@@ -256,7 +256,7 @@ func TestAccountsAfterARestore(t *testing.T) {
 	r.ok(c)
 }
 
-func TestTokensAfterARestore(t *testing.T) {
+func TestRestoreSuspendsTokensUntilConfirmed(t *testing.T) {
 	t.Parallel()
 	token := func(n byte) *fsmpb.Token {
 		return &fsmpb.Token{Name: "t", Role: "admin", Sha256: hash32(n), ExpiresWallMs: 9}
@@ -279,7 +279,7 @@ func TestTokensAfterARestore(t *testing.T) {
 	require.True(t, r.View().Token(tokenID(token(2))).GetSuspended(), "revoked after the backup")
 }
 
-func TestMembersStayInARestore(t *testing.T) {
+func TestRestoreKeepsTheMembers(t *testing.T) {
 	t.Parallel()
 	member := func(name string) *fsmpb.SetMember {
 		return &fsmpb.SetMember{Member: &fsmpb.Member{NodeId: name, RaftAddress: "r"}}
@@ -292,7 +292,7 @@ func TestMembersStayInARestore(t *testing.T) {
 	require.NotNil(t, r.View().Member("new"))
 }
 
-func TestConfirmWithoutAChain(t *testing.T) {
+func TestRestoreIsConfirmedWithoutAChain(t *testing.T) {
 	t.Parallel()
 	r := &replica{StateMachine: New(), t: t, term: 1}
 	r.ok(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c"})
@@ -307,7 +307,7 @@ func TestConfirmWithoutAChain(t *testing.T) {
 	other.refused(RestoreIncomplete, &fsmpb.ConfirmRestore{Number: 1, Proof: proof(), NoDeposits: true})
 }
 
-func TestStaging(t *testing.T) {
+func TestRestoreIsStagedInParts(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	part := func(id string, n uint32, data string) *fsmpb.StageRestore {
@@ -342,7 +342,7 @@ func TestStaging(t *testing.T) {
 	require.Nil(t, r.View().Meta().GetStaging(), "another leader knows nothing of it")
 }
 
-func TestRestoreNamesWhatItGivesUp(t *testing.T) {
+func TestRestoreMustNameTheStateThatItReplaces(t *testing.T) {
 	t.Parallel()
 	from := newReplica(t)
 	from.addFreeKeys(1)
@@ -403,9 +403,9 @@ func TestRestoreEndsTheSessionWithinABatch(t *testing.T) {
 	require.NoError(t, r.View().Check())
 }
 
-// An instantiated cloud gets a new generation, but no key before the restore is confirmed. Others
-// do not change.
-func TestCloudsAfterARestore(t *testing.T) {
+// An instantiated cloud gets a new generation, but no key before the restore is confirmed. Other
+// clouds do not change.
+func TestRestoreGivesCloudsANewGeneration(t *testing.T) {
 	t.Parallel()
 	r := restored(t, func(r *replica) {
 		r.describe("p", "up", "r")

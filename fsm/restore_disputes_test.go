@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestCommonBidding(t *testing.T) {
+func TestRestoreKeepsTheCommonBuilderSettings(t *testing.T) {
 	t.Parallel()
 	parse := func(text string) *fsmpb.Bidding {
 		if text == "absent" {

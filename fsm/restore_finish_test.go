@@ -38,7 +38,7 @@ func rewritten(t *testing.T, v *View, change func(*fsmpb.Meta)) []byte {
 
 // Whatever depends on the version of the program is decided before the restore is proposed,
 // never in Apply: replicas of two versions would diverge.
-func TestWhatIsDecidedBeforeARestore(t *testing.T) {
+func TestRestoreChecksTheBackupBeforeItIsProposed(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.addFreeKeys(1)
@@ -64,10 +64,10 @@ func TestWhatIsDecidedBeforeARestore(t *testing.T) {
 
 // Another version may accept a state that this one does not. Apply restores what the leader
 // accepted.
-func TestApplyDoesNotJudgeABackup(t *testing.T) {
+func TestRestoreAppliesWhatTheLeaderAccepted(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	// which Check finds
+	// Check rejects this state.
 	data := rewritten(t, r.View(), func(m *fsmpb.Meta) { m.AuditAnchor = []byte{1} })
 	m := New()
 	require.NoError(t, m.Restore(bytes.NewReader(data)))
@@ -81,7 +81,7 @@ func TestApplyDoesNotJudgeABackup(t *testing.T) {
 
 // A node that cannot read the leader's backup stops, as with any entry of a newer version. If
 // it refused the command it would diverge.
-func TestABackupThatThisNodeCanNotRead(t *testing.T) {
+func TestRestoreOfAnUnreadableBackupStopsTheNode(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	for name, data := range map[string][]byte{

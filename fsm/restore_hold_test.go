@@ -15,7 +15,7 @@ func resumeAt(nonce uint64) *fsmpb.ResumeDeposits {
 	return &fsmpb.ResumeDeposits{ChainId: 1, Account: testAccount(1).GetAddress(), Nonce: nonce}
 }
 
-func TestOnlyDoubtfulPaymentsAreHeldUnasked(t *testing.T) {
+func TestRestoreHoldsOnlyDoubtfulPayments(t *testing.T) {
 	t.Parallel()
 	pool := func(options ...poolOption) func(*replica) { return func(r *replica) { r.putPool("a", options...) } }
 	holder := func(r *replica) {
@@ -55,7 +55,7 @@ func TestOnlyDoubtfulPaymentsAreHeldUnasked(t *testing.T) {
 	}
 }
 
-func TestHoldCoversLaterAccountsAndEndsOnlyAfterTheConfirmation(t *testing.T) {
+func TestHeldPaymentsResumeOnlyAfterTheConfirmation(t *testing.T) {
 	t.Parallel()
 	r := restored(t, func(r *replica) { r.putPool("a", sharedAt(2)) }, nil)
 	r.ok(resumeAt(5))
@@ -105,7 +105,7 @@ func TestRestoredSpareKeysAreNoOrder(t *testing.T) {
 	require.Empty(t, r.holdReasons())
 }
 
-func TestUpgradeHoldsTheOrdersOfAnUnconfirmedRestore(t *testing.T) {
+func TestUpgradeHoldsOrdersOfAnUnconfirmedRestore(t *testing.T) {
 	t.Parallel()
 	r := newReplicaAt(t, GateLevel)
 	r.putPool("a", sharedAt(1))

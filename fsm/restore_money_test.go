@@ -12,7 +12,7 @@ func (r *replica) stop() *fsmpb.Stop {
 	return r.View().Account(1, testAccount(1).GetAddress()).GetStop()
 }
 
-func TestOnlyUnexplainedNoncesStopDeposits(t *testing.T) {
+func TestRestoreStopsDepositsForUnexplainedNonces(t *testing.T) {
 	t.Parallel()
 	for next, stopped := range map[uint64]bool{7: false, 8: true} {
 		r := restored(t, func(*replica) {}, func(r *replica) {
@@ -25,7 +25,7 @@ func TestOnlyUnexplainedNoncesStopDeposits(t *testing.T) {
 	}
 }
 
-func TestStopOfAnAccountThatTheBackupLacksSurvives(t *testing.T) {
+func TestRestoreKeepsTheStopOfANewerAccount(t *testing.T) {
 	t.Parallel()
 	other := testAccount(2)
 	r := restored(t, func(*replica) {}, func(r *replica) {
@@ -35,7 +35,7 @@ func TestStopOfAnAccountThatTheBackupLacksSurvives(t *testing.T) {
 	require.Equal(t, "stolen", r.View().Account(2, other.GetAddress()).GetStop().GetReason())
 }
 
-func TestRestoreNotesTheIndexesThatAnEarlierOneSkipped(t *testing.T) {
+func TestRestoreRemembersSkippedSeedIndexes(t *testing.T) {
 	t.Parallel()
 	for _, confirmed := range []bool{true, false} {
 		r := restored(t, func(r *replica) { r.addFreeKeys(2) }, nil)
@@ -51,7 +51,7 @@ func TestRestoreNotesTheIndexesThatAnEarlierOneSkipped(t *testing.T) {
 	}
 }
 
-func TestWaitOfARestoreSurvivesARaisedLevel(t *testing.T) {
+func TestRestoreQuarantineSurvivesAnUpgrade(t *testing.T) {
 	t.Parallel()
 	for _, whileOpen := range []bool{true, false} {
 		r := newReplicaAt(t, SafeguardLevel)
@@ -75,7 +75,7 @@ func TestWaitOfARestoreSurvivesARaisedLevel(t *testing.T) {
 	}
 }
 
-func TestKeyThatALevel6RestoreStrandedCanBeImported(t *testing.T) {
+func TestKeyLostByALevel6RestoreCanBeImported(t *testing.T) {
 	t.Parallel()
 	r := newReplicaAt(t, SafeguardLevel)
 	key := pubkey(0)

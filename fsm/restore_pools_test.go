@@ -69,7 +69,7 @@ func TestRestoreLiftsNoBanOnKeystores(t *testing.T) {
 	require.True(t, r.View().Pool("a").GetSettings().GetNoKeystores())
 }
 
-func TestSharedKeysReturnWithTheConfirmation(t *testing.T) {
+func TestSharedKeysReturnWhenARestoreIsConfirmed(t *testing.T) {
 	t.Parallel()
 	for level, state := range map[uint32]fsmpb.KeyState{PoolLevel: stateQuarantined, SafeguardLevel: stateShared} {
 		r := newReplicaAt(t, level)
@@ -84,7 +84,7 @@ func TestSharedKeysReturnWithTheConfirmation(t *testing.T) {
 	}
 }
 
-func TestRestoreTakesNoPodIntoAPoolThatItNeverHad(t *testing.T) {
+func TestRestoreMovesNoPodIntoAnotherPool(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	keys := r.addFreeKeys(2)
@@ -98,7 +98,7 @@ func TestRestoreTakesNoPodIntoAPoolThatItNeverHad(t *testing.T) {
 	require.NotContains(t, r.keysOf("p"), keys[1])
 }
 
-func TestRequestGrowsWhenAKeyThatARestoreMovedIsRetired(t *testing.T) {
+func TestKeyMovedByARestoreIsReplacedWhenRetired(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	keys := r.addFreeKeys(1)

@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestEveryFieldThatAnOperatorSetsHasASafeSide(t *testing.T) {
+func TestRestoreHasASafeSideForEveryOperatorField(t *testing.T) {
 	t.Parallel()
 	// These messages only record progress, or are harmless as a whole.
 	leftOut := []protoreflect.Name{"UserKey", "CloudKey", "CloudAction", "ClusterHealth", "DisputedCloud", "Rsync"}
@@ -43,7 +43,7 @@ func TestEveryFieldThatAnOperatorSetsHasASafeSide(t *testing.T) {
 	}
 }
 
-func TestSidesOfPoolSettingsCanBeExecuted(t *testing.T) {
+func TestRestoreSupportsTheSidesOfAllPoolSettings(t *testing.T) {
 	t.Parallel()
 	fields := (&fsmpb.PoolSettings{}).ProtoReflect().Descriptor().Fields()
 	for i := range fields.Len() {
@@ -59,8 +59,9 @@ func TestSidesOfPoolSettingsCanBeExecuted(t *testing.T) {
 	}
 }
 
-// Restores decide by these sides, also when a member replays its log.
-func TestReleasedFieldsKeepTheirSides(t *testing.T) {
+// A safe side says which value a restore keeps if two states differ. A member that replays an old
+// restore must decide it in the same way.
+func TestRestoreSidesOfReleasedFieldsNeverChange(t *testing.T) {
 	t.Parallel()
 	for _, released := range []struct {
 		message proto.Message
@@ -100,8 +101,8 @@ func TestReleasedSettingsKeepTheirEffectOnPayments(t *testing.T) {
 	require.True(t, proto.Equal(paying, got), "expected only %v, got %v", paying, got)
 }
 
-// A limit is no part of paymentSettings, so only paysOtherwise notices that it was raised.
-func TestEveryRaisedLimitPaysOtherwise(t *testing.T) {
+// paymentSettings leaves out limits, so only paysOtherwise can notice that one was raised.
+func TestRaisedPoolLimitCountsAsAPaymentChange(t *testing.T) {
 	t.Parallel()
 	examples := map[protoreflect.Name]struct{ was, raised *fsmpb.PoolSettings }{
 		"namespaces": {
@@ -124,7 +125,7 @@ func TestEveryRaisedLimitPaysOtherwise(t *testing.T) {
 	}
 }
 
-func TestKeepCommon(t *testing.T) {
+func TestRestoreKeepsTheCommonElementsOfLists(t *testing.T) {
 	t.Parallel()
 	groups := func(s *fsmpb.PoolSettings) protoreflect.List {
 		return s.ProtoReflect().Mutable(s.ProtoReflect().Descriptor().Fields().ByName("groups")).List()
@@ -134,7 +135,7 @@ func TestKeepCommon(t *testing.T) {
 	require.Equal(t, []string{"b", "c"}, s.GetGroups())
 }
 
-func TestCommonPermission(t *testing.T) {
+func TestRestoreKeepsTheCommonPermissions(t *testing.T) {
 	t.Parallel()
 	parse := func(text string) *fsmpb.UserPermission {
 		if text == "" {
@@ -197,7 +198,7 @@ func TestRestoreUndoesTheDeletionOfACloudOnRequest(t *testing.T) {
 	require.Equal(t, rightsOf(before, []string{"k"}), rightsOf(c.GetPlan(), []string{"k"}))
 }
 
-func TestDisputedCloudKeepsItsNamespaceAndTheStricterLimits(t *testing.T) {
+func TestDisputedCloudKeepsNamespaceAndStricterLimits(t *testing.T) {
 	t.Parallel()
 	const enforce = "pod-security.kubernetes.io/enforce"
 	r := newReplica(t)
@@ -239,7 +240,7 @@ func TestPoolIsDisputedUntilItIsApplied(t *testing.T) {
 	require.True(t, proto.Equal(backup.Pool("a"), r.View().Pool("a")))
 }
 
-func TestTokensThatAnOlderStateLacksAreNotRevoked(t *testing.T) {
+func TestRestoreRevokesNoTokenThatAnOlderStateLacks(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	older := r.View()
@@ -259,7 +260,7 @@ func TestTokensThatAnOlderStateLacksAreNotRevoked(t *testing.T) {
 	require.True(t, proto.Equal(newer.Token(tokenID(token)), r.View().Token(tokenID(token))))
 }
 
-func TestForeseeRestoreChangesNothing(t *testing.T) {
+func TestRestoreDryRunChangesNothing(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.putPool("a")
@@ -296,7 +297,7 @@ func TestCanceledDepositIsReplacedByAnotherKey(t *testing.T) {
 	}
 }
 
-func TestLostDepositOfTheDefaultPoolIsNotSignedWithOtherTerms(t *testing.T) {
+func TestLostDepositIsNotSignedWithOtherSettings(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.ask("a", "1", 1)

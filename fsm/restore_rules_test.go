@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-func TestEveryTableAndFieldHasARestoreRule(t *testing.T) {
+func TestRestoreHasARuleForEveryTableAndField(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, slices.Sorted(maps.Keys(schema().Tables)), slices.Sorted(maps.Keys(restoreRules)))
 	r := newReplica(t)
@@ -31,7 +31,8 @@ func TestEveryTableAndFieldHasARestoreRule(t *testing.T) {
 	}
 }
 
-// requireRestoreRules compares a restored state with the rules that name one source.
+// requireRestoreRules checks each table and field whose rule takes it whole from the backup or from
+// the discarded state, or drops it.
 func requireRestoreRules(t require.TestingT, backup, discarded, restored *View) {
 	sources := map[restorePolicy]*View{fromBackup: backup, fromDiscarded: discarded, dropped: New().View()}
 	for name, table := range schema().Tables {

@@ -11,7 +11,7 @@ import (
 
 // A request may encrypt before a restore and propose after it, in a session of the same
 // number. Ciphertexts under the old keyring are refused.
-func TestCiphertextsOfALostHistory(t *testing.T) {
+func TestRestoreRefusesCiphertextsOfTheOldKeyring(t *testing.T) {
 	t.Parallel()
 	r := restored(t, func(r *replica) {
 		r.describe("p", "up", "r")
@@ -54,7 +54,7 @@ func TestCiphertextsOfALostHistory(t *testing.T) {
 	}
 }
 
-func TestSeedOfALostHistory(t *testing.T) {
+func TestRestoreRefusesASeedOfTheOldKeyring(t *testing.T) {
 	t.Parallel()
 	r := &replica{StateMachine: New(), t: t, term: 1}
 	r.ok(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c"})

@@ -8,9 +8,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// The loss is in epoch 10. The check ends in epoch 12, and a confirmation without it can come at
-// the very end of epoch 10.
-func TestSharedPoolSignsWithinThreeEpochsOfARestore(t *testing.T) {
+// The cluster is lost in epoch 10. With the check of the chain, the restore is confirmed in epoch
+// 12. Without it, the confirmation can come at the very end of epoch 10.
+func TestWatermarkOfARestoreEndsWithinThreeEpochs(t *testing.T) {
 	t.Parallel()
 	for confirmedAt, quiet := range map[uint64]bool{12*32 + 2: true, 11*32 - 1: false} {
 		var key []byte

@@ -16,7 +16,7 @@ func twins(t *testing.T) (a, b *replica) {
 	return newReplica(t), newReplica(t)
 }
 
-// mark makes a checkpoint that confirms nothing and returns the mark.
+// mark applies a checkpoint, and returns its mark: the log index and the running hash there.
 func (r *replica) mark() *fsmpb.Mark {
 	r.t.Helper()
 	r.ok(&fsmpb.Checkpoint{})
@@ -43,7 +43,7 @@ func TestRunningHashIsTheSameForTheSameLog(t *testing.T) {
 	require.NotEqual(t, a.View().Meta().GetMark(), b.View().Meta().GetMark(), "the next mark is of another place")
 }
 
-func TestReplicaThatDiffersStops(t *testing.T) {
+func TestDivergedReplicaStops(t *testing.T) {
 	t.Parallel()
 	for name, differ := range map[string]func(a, b *replica){
 		"another command": func(a, b *replica) {
@@ -82,7 +82,7 @@ func TestReplicaThatDiffersStops(t *testing.T) {
 }
 
 // Checkpoints of unknown marks, and those of ended sessions, are ignored.
-func TestCheckpointOfAnotherMark(t *testing.T) {
+func TestRunningHashIgnoresOutdatedCheckpoints(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	require.NoError(t, r.tryCheckpoint(&fsmpb.Mark{Index: 3, Hash: hash32(1)}), "there is no mark yet")
@@ -97,7 +97,7 @@ func TestCheckpointOfAnotherMark(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func TestRunningHashGoesThroughSnapshots(t *testing.T) {
+func TestRunningHashSurvivesSnapshots(t *testing.T) {
 	t.Parallel()
 	a, b := twins(t)
 	require.NoError(t, b.Restore(bytes.NewReader(snapshot(t, a.View()))))
@@ -107,7 +107,7 @@ func TestRunningHashGoesThroughSnapshots(t *testing.T) {
 	require.Equal(t, a.mark(), b.mark())
 }
 
-func TestFeatureLevel(t *testing.T) {
+func TestFeatureLevelOnlyRises(t *testing.T) {
 	t.Parallel()
 	r := &replica{StateMachine: New(), t: t, term: 1}
 	r.ok(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c"})
@@ -120,8 +120,8 @@ func TestFeatureLevel(t *testing.T) {
 	require.Equal(t, uint32(1), r.View().Meta().GetFeatureLevel(), "it is never lowered")
 }
 
-// An unknown level stops the node, in the log and in a snapshot.
-func TestUnknownFeatureLevel(t *testing.T) {
+// This holds both for a log entry and for a snapshot.
+func TestUnknownFeatureLevelStopsTheNode(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	_, err := r.Apply(r.index+1, r.term,

@@ -31,7 +31,7 @@ func reencrypted(old []byte, term uint32) *fsmpb.Resealed {
 }
 
 // A data key cannot be dropped while it is in use.
-func TestRotation(t *testing.T) {
+func TestDataKeyRotationKeepsKeysInUse(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.ok(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(1), Sealed: ciphertextUnder(1, "k")}}})
@@ -70,7 +70,7 @@ func TestRotation(t *testing.T) {
 	require.Len(t, r.View().Meta().GetSeal().GetVersions(), 1)
 }
 
-func TestKeyringsThatAreRefused(t *testing.T) {
+func TestInvalidKeyringIsRefused(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.ok(r.keyring(2, 1, rotate))
@@ -100,7 +100,7 @@ func TestKeyringsThatAreRefused(t *testing.T) {
 	none.refused(NotFound, none.keyring(0, 0, rotate))
 }
 
-func TestResealIsRefused(t *testing.T) {
+func TestInvalidReencryptionIsRefused(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.importNew(pubkey(1))
@@ -134,7 +134,7 @@ func TestResealIsRefused(t *testing.T) {
 }
 
 // The first keyring cannot decrypt what existed before it.
-func TestLateKeyring(t *testing.T) {
+func TestKeyringMustBeInstalledBeforeTheSeed(t *testing.T) {
 	t.Parallel()
 	r := &replica{StateMachine: New(), t: t, term: 1}
 	r.ok(&fsmpb.BeginSession{})
@@ -142,8 +142,9 @@ func TestLateKeyring(t *testing.T) {
 	r.refused(KeyringExists, &fsmpb.InstallKeyring{Sealed: []byte("k")})
 }
 
-// Snapshots from before these counters get them.
-func TestOldSnapshotIsCounted(t *testing.T) {
+// A snapshot from before secrets were counted per data key version gets these counts when it is
+// loaded.
+func TestOldSnapshotGetsItsDataKeyCounts(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.importNew(pubkey(1), pubkey(2))
@@ -168,7 +169,7 @@ func collect(seq func(func(*fsmpb.Key) bool)) (keys []*fsmpb.Key) {
 	return keys
 }
 
-// drawKeyring mostly draws the next thing that a leader would do.
+// drawKeyring draws a command about the keyring, usually the one that a leader would propose next.
 func drawKeyring(t *rapid.T, w *stateCopy) proto.Message {
 	s := w.meta.GetSeal()
 	c := &fsmpb.UpdateKeyring{
@@ -213,7 +214,7 @@ func drawReseal(t *rapid.T, w *stateCopy) proto.Message {
 	return c
 }
 
-// reseal follows a Reseal command: the secret of a key is what is in the newest ciphertext.
+// reseal updates the ledger for a re-encryption, which replaces the ciphertext of a key.
 func (l *ledger) reseal(c *fsmpb.Reseal, before *stateCopy) {
 	for _, r := range c.GetRecords() {
 		k := before.keys[string(r.GetPubkey())]

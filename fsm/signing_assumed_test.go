@@ -8,7 +8,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestNoSourceIsAssumedThatTheSignedOneCovers(t *testing.T) {
+func TestAssumedSourceIsOmittedIfAlreadyCovered(t *testing.T) {
 	t.Parallel()
 	imported := &fsmpb.SigningHistory{Attestation: &fsmpb.SignedAttestation{Source: 19, Target: 20}}
 	r, key := movedIn(t, FeatureLevel, 0, imported)
@@ -27,7 +27,7 @@ func TestExportKeepsTheSigningRootOfASignedAttestation(t *testing.T) {
 	require.Len(t, exported.GetAttestation().GetSigningRoot(), 32)
 }
 
-func TestCheckFindsMisplacedAssumptionsAndConfirmations(t *testing.T) {
+func TestCheckDetectsInvalidAssumedSources(t *testing.T) {
 	t.Parallel()
 	signed := &fsmpb.SignedAttestation{Source: 5, Target: 10}
 	bound := &fsmpb.SourceBound{JustifiedEpoch: 5, HeadEpoch: 30}
@@ -78,7 +78,7 @@ func TestOnlyHistoriesWithAnAssumedSourceAreIndexed(t *testing.T) {
 
 // A missing confirmation must not count as one whose head and justified epoch are 0. No command
 // shows the difference, because none sets a watermark below the history's target.
-func TestWatermarkLowersNoAssumptionWithoutAConfirmation(t *testing.T) {
+func TestWatermarkKeepsAnUnconfirmedAssumedSource(t *testing.T) {
 	t.Parallel()
 	h := &fsmpb.SigningHistory{Attestation: &fsmpb.SignedAttestation{Target: 10}, AssumedSource: 9}
 	require.EqualValues(t, 9, assumeWatermark(h, 0, 32).GetAssumedSource())

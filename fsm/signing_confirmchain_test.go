@@ -26,7 +26,7 @@ func (r *replica) importStopped(key []byte, checkChain bool) {
 	})
 }
 
-func TestInvalidConfirmationOfTheChainIsRefused(t *testing.T) {
+func TestConfirmChainRefusesInvalidInput(t *testing.T) {
 	t.Parallel()
 	type confirmation = *fsmpb.ConfirmChain
 	for name, test := range map[string]struct {
@@ -50,7 +50,7 @@ func TestInvalidConfirmationOfTheChainIsRefused(t *testing.T) {
 	}
 }
 
-func TestConfirmationIsRefusedDuringARestoreAlsoInADryRun(t *testing.T) {
+func TestConfirmChainIsRefusedDuringARestore(t *testing.T) {
 	t.Parallel()
 	r, key := movedIn(t, FeatureLevel, 0, nil)
 	r.restoreBackup("a", snapshot(t, r.View()), 1000)
@@ -61,7 +61,7 @@ func TestConfirmationIsRefusedDuringARestoreAlsoInADryRun(t *testing.T) {
 	r.refused(RestoreUnconfirmed, confirmationOf(key))
 }
 
-func TestConfirmationCoversOnlyTheSelectedKeysThatAreNotRetired(t *testing.T) {
+func TestConfirmChainCoversOnlySelectedLiveKeys(t *testing.T) {
 	t.Parallel()
 	inDefault := pubkey(101)
 	inOther := pubkey(102)
@@ -97,7 +97,7 @@ func TestConfirmationCoversOnlyTheSelectedKeysThatAreNotRetired(t *testing.T) {
 	}
 }
 
-func TestConfirmationIsAuditedOnlyIfItChangesAKey(t *testing.T) {
+func TestConfirmChainIsAuditedOnlyIfAKeyChanges(t *testing.T) {
 	t.Parallel()
 	r, key := movedIn(t, FeatureLevel, 0, nil)
 	audited := r.View().Meta().GetNextAudit()
@@ -106,7 +106,7 @@ func TestConfirmationIsAuditedOnlyIfItChangesAKey(t *testing.T) {
 	require.Len(t, of(records(r.View(), audited), "key.confirm-chain"), 1)
 }
 
-func TestConfirmationForAQuarantinedKeyEndsIfItsSignerHadNotStopped(t *testing.T) {
+func TestConfirmChainEndsIfTheFormerSignerStillRan(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	key := pubkey(101)
@@ -121,7 +121,7 @@ func TestConfirmationForAQuarantinedKeyEndsIfItsSignerHadNotStopped(t *testing.T
 }
 
 // No command leads to this state, because a key loses its proof when its quarantine ends.
-func TestConfirmationLeavesOutAKeystoreEvenIfItsKeyHasAProof(t *testing.T) {
+func TestConfirmChainSkipsKeysWithAKeystore(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	key := pubkey(101)
@@ -135,7 +135,7 @@ func TestConfirmationLeavesOutAKeystoreEvenIfItsKeyHasAProof(t *testing.T) {
 	require.Equal(t, ChainConfirmed{LeftOut: 1}, counts)
 }
 
-func TestNewKeyNeedsAConfirmationOnlyIfAHistoryWasImportedForIt(t *testing.T) {
+func TestConfirmChainSkipsNewKeysWithoutAHistory(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	key := r.unused(1)[0]
@@ -146,7 +146,7 @@ func TestNewKeyNeedsAConfirmationOnlyIfAHistoryWasImportedForIt(t *testing.T) {
 	require.Equal(t, ChainConfirmed{Lowered: 1}, r.ok(confirmationOf(key)))
 }
 
-func TestConfirmationDoesNotLowerAWatermarkAfterItsHead(t *testing.T) {
+func TestConfirmChainLowersNoWatermarkAfterItsHead(t *testing.T) {
 	t.Parallel()
 	for epoch, want := range map[uint64]uint64{30: 5, 31: 30} {
 		r, key := movedIn(t, FeatureLevel, 0, nil)
@@ -156,8 +156,8 @@ func TestConfirmationDoesNotLowerAWatermarkAfterItsHead(t *testing.T) {
 	}
 }
 
-// Level 11 kept it, and a member must decide that level's log as its version did.
-func TestAnotherGenesisKeepsAConfirmationOfLevel11(t *testing.T) {
+// Level 11 kept the confirmation, and old entries must be decided as they were then.
+func TestConfirmChainSurvivesANewGenesisAtLevel11(t *testing.T) {
 	t.Parallel()
 	r, key := movedIn(t, GenesisLevel, 0, nil)
 	r.ok(&fsmpb.ObserveGenesis{GenesisTime: 100})
@@ -179,7 +179,7 @@ func confirmedOnAnotherNetwork(t *testing.T, level uint32, justified uint64) (*r
 	return r, key
 }
 
-func TestConfirmationOnAnotherNetworkBlocksNoKey(t *testing.T) {
+func TestConfirmChainOnAnotherNetworkBlocksNoKey(t *testing.T) {
 	t.Parallel()
 	for _, level := range []uint32{GenesisLevel, FeatureLevel} {
 		r, key := confirmedOnAnotherNetwork(t, level, 25)
@@ -191,8 +191,9 @@ func TestConfirmationOnAnotherNetworkBlocksNoKey(t *testing.T) {
 	}
 }
 
-// The vote from 5 to 21 would surround a former signer's vote from 19 to 20 on the new network.
-func TestChangeOfTheNetworkEndsAConfirmation(t *testing.T) {
+// A change of the network must end the confirmation. Otherwise the vote from 5 to 21 would be
+// signed, and could surround a former signer's vote from 19 to 20 on the new network.
+func TestNetworkChangeAllowsNoSurroundVote(t *testing.T) {
 	t.Parallel()
 	withRoot := func(chainID, seconds uint64) *fsmpb.Network {
 		return &fsmpb.Network{ChainId: chainID, GenesisValidatorsRoot: hash32(1), GenesisTime: seconds}
@@ -239,7 +240,7 @@ func TestChangeOfTheNetworkEndsAConfirmation(t *testing.T) {
 	}
 }
 
-func TestChangeOfTheNetworkAssumesASourceOnlyForAWatermark(t *testing.T) {
+func TestNetworkChangeAssumesASourceOnlyForAWatermark(t *testing.T) {
 	t.Parallel()
 	change := &fsmpb.SetNetwork{Network: &fsmpb.Network{ChainId: 2}}
 
@@ -256,7 +257,7 @@ func TestChangeOfTheNetworkAssumesASourceOnlyForAWatermark(t *testing.T) {
 
 // This decision is unsafe, but released. If the former signer has voted from epoch 19 to 20 on the
 // new network, the vote from 5 to 21 surrounds that vote.
-func TestConfirmationOnAnotherNetworkLowersAWatermarkUpToItsHeadAtLevel11(t *testing.T) {
+func TestConfirmChainAtLevel11AllowsASurroundVote(t *testing.T) {
 	t.Parallel()
 	for epoch, wantSigned := range map[uint64]bool{20: true, 31: false} {
 		r, key := confirmedOnAnotherNetwork(t, GenesisLevel, 5)

@@ -15,7 +15,7 @@ func networkWith(root byte, genesisTime uint64) *fsmpb.SetNetwork {
 	}}
 }
 
-func TestAnotherGenesisIsRefusedAfterAnImportedKeyWasAskedToSign(t *testing.T) {
+func TestNewGenesisIsRefusedAfterAnImportsWatermark(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		set         *fsmpb.SetNetwork
@@ -47,7 +47,7 @@ func TestAnotherGenesisIsRefusedAfterAnImportedKeyWasAskedToSign(t *testing.T) {
 	}
 }
 
-func TestAnotherGenesisIsAcceptedForKeysThatNeverLeftTheCluster(t *testing.T) {
+func TestNewGenesisIsAcceptedForKeysThatNeverLeft(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.ok(networkWith(1, 100))
@@ -59,7 +59,7 @@ func TestAnotherGenesisIsAcceptedForKeysThatNeverLeftTheCluster(t *testing.T) {
 	require.Nil(t, attestAt(r, keys[1], 20*32, 19), "a key that never signed loses no epoch")
 }
 
-func TestAnotherGenesisIsAcceptedOnceTheImportedKeyIsRetired(t *testing.T) {
+func TestNewGenesisIsAcceptedIfImportsAreRetired(t *testing.T) {
 	t.Parallel()
 	r, key := movedIn(t, FeatureLevel, 0, nil)
 	r.ok(networkWith(1, 100))
@@ -69,7 +69,7 @@ func TestAnotherGenesisIsAcceptedOnceTheImportedKeyIsRetired(t *testing.T) {
 	require.True(t, r.View().SigningHistory(key).GetUnknown())
 }
 
-func TestCompletedRecordOfTheNetworkCostsNoEpoch(t *testing.T) {
+func TestCompletedNetworkRecordSetsNoWatermark(t *testing.T) {
 	t.Parallel()
 	r, key := movedIn(t, FeatureLevel, 20*32, nil)
 	r.ok(&fsmpb.SetNetwork{Network: &fsmpb.Network{GenesisValidatorsRoot: hash32(1)}})
@@ -81,7 +81,7 @@ func TestCompletedRecordOfTheNetworkCostsNoEpoch(t *testing.T) {
 // A key has voted at a signer on the right network, and is then used here on a wrong one. Whatever
 // the cluster had recorded, and in however many steps an admin corrects it, no later vote conflicts
 // with the former signer's last one.
-func TestNoVoteAfterAChangeOfTheNetworkConflictsWithAFormerSigner(t *testing.T) {
+func TestNetworkCorrectionAllowsNoSurroundVote(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		r, key := movedIn(t, FeatureLevel, 0, nil)

@@ -69,9 +69,10 @@ func (a askedAttestation) signed() *fsmpb.SignedAttestation {
 	return &fsmpb.SignedAttestation{Source: a.Source, Target: a.Target, SigningRoot: a.Root}
 }
 
-// TestInterchangeCases applies the slashing rules to the cases in testdata, and to those in the
-// folder that INTERCHANGE_CASES names. An imported history is taken as complete here.
-func TestInterchangeCases(t *testing.T) {
+// TestInterchangeCasesOfSlashingProtection applies the slashing rules to the cases in testdata, and
+// to those in the folder that INTERCHANGE_CASES names. An imported history is taken as complete
+// here.
+func TestInterchangeCasesOfSlashingProtection(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("testdata/interchange/*.json")
 	require.NoError(t, err)

@@ -20,8 +20,8 @@ func drawJustified(t *rapid.T, w *stateCopy) proto.Message {
 	}
 }
 
-// requireJustifiedStays checks that only an observation raises the record, to a possible source,
-// and that only an admin lowers it.
+// requireJustifiedStays checks that only an observation raises the highest justified epoch, and
+// only to a possible source. Only an admin may lower it.
 func requireJustifiedStays(
 	t rapid.TB, before *fsmpb.Meta, c *fsmpb.Command, res Result, after *fsmpb.Meta,
 ) {
@@ -45,7 +45,7 @@ func justifiedAt(epoch uint64) *fsmpb.ObserveJustified {
 	return &fsmpb.ObserveJustified{Epoch: epoch, PresentEpoch: 30}
 }
 
-// keystoresAt confirms in epoch 30.
+// keystoresAt returns the ConfirmChain for keystores that an admin sends in epoch 30.
 func keystoresAt(justified, headEpoch uint64) *fsmpb.ConfirmChain {
 	return &fsmpb.ConfirmChain{
 		Keystores: true, JustifiedEpoch: justified, HeadSlot: headEpoch * 32,
@@ -93,7 +93,7 @@ func TestRestoreKeepsTheHigherJustifiedEpoch(t *testing.T) {
 	require.EqualValues(t, 10, fresh.View().HighestJustified())
 }
 
-func TestOnlyAnotherGenesisClearsTheHighestJustifiedEpoch(t *testing.T) {
+func TestJustifiedEpochIsClearedOnlyByANewGenesis(t *testing.T) {
 	t.Parallel()
 	own := &fsmpb.Network{ChainId: 1, GenesisValidatorsRoot: hash32(1), GenesisTime: 100}
 	for name, test := range map[string]struct {
@@ -119,7 +119,7 @@ func TestOnlyAnotherGenesisClearsTheHighestJustifiedEpoch(t *testing.T) {
 	}
 }
 
-func TestConfirmationForKeystoresNeedsAPresentHead(t *testing.T) {
+func TestConfirmChainForKeystoresNeedsARecentHead(t *testing.T) {
 	t.Parallel()
 	imported := &fsmpb.SigningHistory{Attestation: &fsmpb.SignedAttestation{Source: 12, Target: 13}}
 	r, key := movedIn(t, FeatureLevel, 0, imported)
@@ -139,7 +139,7 @@ func TestConfirmationForKeystoresNeedsAPresentHead(t *testing.T) {
 	require.Len(t, r.View().AssumedAbove(12), 1, "it says nothing about a key's former signer")
 }
 
-func TestConfirmationForKeysNamesTheHighestJustifiedEpochAndKeepsIt(t *testing.T) {
+func TestConfirmChainForKeysKeepsTheJustifiedEpoch(t *testing.T) {
 	t.Parallel()
 	r, _ := movedIn(t, FeatureLevel, 10*32, nil)
 	r.ok(justifiedAt(20))
@@ -149,7 +149,7 @@ func TestConfirmationForKeysNamesTheHighestJustifiedEpochAndKeepsIt(t *testing.T
 	require.EqualValues(t, 20, r.View().HighestJustified())
 }
 
-func TestConfirmationIsRefusedBelowItsLevelAlsoInADryRun(t *testing.T) {
+func TestConfirmChainNeedsItsFeatureLevel(t *testing.T) {
 	t.Parallel()
 	for level, c := range map[uint32]*fsmpb.ConfirmChain{
 		HistoryLevel: {All: true, HeadSlot: 22 * 32, JustifiedEpoch: 21, SlotsPerEpoch: 32},
@@ -164,7 +164,7 @@ func TestConfirmationIsRefusedBelowItsLevelAlsoInADryRun(t *testing.T) {
 	}
 }
 
-func TestKeyWithAHigherSourceBlocksOnlyItsOwnFile(t *testing.T) {
+func TestKeystoreSourceIsRaisedOnlyForItsKey(t *testing.T) {
 	t.Parallel()
 	r, key := movedIn(t, FeatureLevel, 20*32, nil)
 	require.Nil(t, attestAt(r, key, 30*32, 25))
@@ -174,8 +174,9 @@ func TestKeyWithAHigherSourceBlocksOnlyItsOwnFile(t *testing.T) {
 	require.EqualValues(t, 5, r.View().KeystoreSource(nil, 5))
 }
 
-// importedKeystore gives a pod an imported key whose former signer stopped in epoch 28. The record
-// was then lowered from epoch 20 to 5. It returns the confirmation for that key.
+// importedKeystore gives a pod an imported key whose former signer stopped in epoch 28. An admin
+// then lowers the highest justified epoch from 20 to 5. The result includes the ConfirmChain for
+// that key, which is not applied yet.
 func importedKeystore(t *testing.T) (*replica, *fsmpb.ConfirmChain) {
 	t.Helper()
 	r := newReplicaOf(t, "c", FeatureLevel)
@@ -194,7 +195,7 @@ func importedKeystore(t *testing.T) (*replica, *fsmpb.ConfirmChain) {
 	return r, c
 }
 
-func TestImportedKeyKeepsTheFormerRecordUntilItIsNamed(t *testing.T) {
+func TestOutsideSourceHoldsUntilTheKeyIsConfirmed(t *testing.T) {
 	t.Parallel()
 	r, c := importedKeystore(t)
 	require.EqualValues(t, 20, r.View().KeystoreSource(c.GetPubkeys(), 5))
@@ -209,7 +210,7 @@ func TestImportedKeyKeepsTheFormerRecordUntilItIsNamed(t *testing.T) {
 	require.EqualValues(t, 5, r.View().KeystoreSource(c.GetPubkeys(), 3), "another chain again")
 }
 
-func TestConfirmationForOutsideSignersEnds(t *testing.T) {
+func TestOutsideSourceReturnsAfterARestoreOrImport(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*replica, []byte){
 		"restore": func(r *replica, _ []byte) { r.restoreBackup("a", snapshot(t, r.View()), 1000) },
@@ -231,7 +232,7 @@ func TestConfirmationForOutsideSignersEnds(t *testing.T) {
 	}
 }
 
-func TestRestoreKeepsTheFormerRecord(t *testing.T) {
+func TestRestoreKeepsTheOutsideSource(t *testing.T) {
 	t.Parallel()
 	r, key := movedIn(t, FeatureLevel, 0, nil)
 	backup := snapshot(t, r.View())

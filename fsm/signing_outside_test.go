@@ -15,7 +15,7 @@ func (r *replica) lowerJustified() {
 	r.ok(keystoresAt(5, 30))
 }
 
-func TestFormerRecordHoldsForAnOwnKeyOnlyIfItMayHaveSignedOutside(t *testing.T) {
+func TestOutsideSourceHoldsOnlyIfAKeyMayHaveLeft(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		then func(*replica, []byte)
@@ -45,7 +45,7 @@ func TestFormerRecordHoldsForAnOwnKeyOnlyIfItMayHaveSignedOutside(t *testing.T) 
 	}
 }
 
-func TestFormerRecordIsLoweredOnlyForAKeyWhoseOutsideSignerHasStopped(t *testing.T) {
+func TestOutsideSourceIsLoweredOnlyAfterAStop(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	stopped := pubkey(101)
@@ -58,7 +58,7 @@ func TestFormerRecordIsLoweredOnlyForAKeyWhoseOutsideSignerHasStopped(t *testing
 	require.EqualValues(t, 20, r.View().OutsideSource(running))
 }
 
-func TestConfirmationForKeystoresThatLowersNothingAcceptsAnOldHead(t *testing.T) {
+func TestConfirmChainWithoutEffectAcceptsAnOldHead(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.ok(justifiedAt(20))
@@ -66,7 +66,7 @@ func TestConfirmationForKeystoresThatLowersNothingAcceptsAnOldHead(t *testing.T)
 }
 
 // No command leads to this state, because the cluster derives no key while a restore is open.
-func TestFormerRecordHoldsForARestoredKeyWhateverItsIndex(t *testing.T) {
+func TestOutsideSourceHoldsForEveryRestoredKey(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	key := r.unused(1)[0]

@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestTargetIsParsedFromItsName(t *testing.T) {
+func TestPauseTargetIsParsedFromItsName(t *testing.T) {
 	t.Parallel()
 	p := &fsmpb.Pod{Namespace: "in", Name: "pool"}
 	for _, target := range append(TargetsOfPod(p, "a in pool b"), KeyTarget([]byte{1})) {

@@ -85,7 +85,7 @@ func TestQuarantineWaitsForTheChain(t *testing.T) {
 	require.Equal(t, "1", r.holder(key))
 }
 
-func TestConfirmationCanWaiveTheChainCheck(t *testing.T) {
+func TestConfirmStoppedCanSkipTheChainCheck(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.importNew(pubkey(100))
@@ -196,7 +196,7 @@ func drawActivity(t *rapid.T, w *stateCopy) proto.Message {
 	return c
 }
 
-// observeActivity follows the chain's findings about imported keys.
+// observeActivity updates the ledger for what the chain shows about imported keys.
 func (l *ledger) observeActivity(c *fsmpb.ObserveActivity, before *stateCopy) {
 	for i, f := range slices.Concat(c.GetActive(), c.GetQuiet()) {
 		k := l.imports[string(f.GetPubkey())]

@@ -77,9 +77,9 @@ func (d *slashingDatabase) slashableVote(v voteRecord) *voteRecord {
 	return nil
 }
 
-// TestMinimalHistoryAllowsNothingSlashable signs and imports at random, also what is slashable by
-// itself, and compares each decision with a complete database.
-func TestMinimalHistoryAllowsNothingSlashable(t *testing.T) {
+// This test signs and imports at random, including histories that are slashable in themselves. It
+// compares each decision with a complete database. testdata/rules/slashing.txt has single examples.
+func TestDoubleProposalDoubleVoteAndSurroundVoteAreRefused(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		h := &fsmpb.SigningHistory{}

@@ -56,7 +56,7 @@ func attestAt(r *replica, key []byte, slot, source uint64) *Refusal {
 	return r.do(c).Value.(SignatureDecisions)[0]
 }
 
-func TestKeySignsInEpoch0OnlyIfOthersStoppedBeforeGenesis(t *testing.T) {
+func TestWatermarkAllowsEpoch0AfterAStopBeforeGenesis(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		slot := rapid.Uint64Range(0, 31).Draw(t, "slot")
@@ -67,7 +67,7 @@ func TestKeySignsInEpoch0OnlyIfOthersStoppedBeforeGenesis(t *testing.T) {
 	})
 }
 
-func TestEpoch0StaysBarredIfAnythingMayHaveBeenSigned(t *testing.T) {
+func TestWatermarkCoversEpoch0IfAnythingMayBeSigned(t *testing.T) {
 	t.Parallel()
 	restored := func(r *replica) {
 		r.restoreBackup("a", snapshot(t, r.View()), 1000)
@@ -104,7 +104,7 @@ func TestSourceFromBeforeLevel11CountsAsSigned(t *testing.T) {
 	require.Empty(t, r.View().AssumedAbove(0))
 }
 
-func TestExportHasTheAssumedSourceUntilTheChainIsConfirmed(t *testing.T) {
+func TestExportHasTheAssumedSourceUntilConfirmed(t *testing.T) {
 	t.Parallel()
 	r, key := movedIn(t, FeatureLevel, 0, &fsmpb.SigningHistory{
 		Attestation: &fsmpb.SignedAttestation{Source: 4, Target: 5},

@@ -8,7 +8,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// areSlashable is the rule of the beacon chain.
+// areSlashable reports whether two messages are a double proposal, a double vote or a surround
+// vote.
 func areSlashable(x, y *fsmpb.SigningRequest) bool {
 	if x.GetBlock() != nil && y.GetBlock() != nil {
 		a := x.GetBlock()
@@ -74,8 +75,8 @@ func proposal(slot uint64, root byte) *fsmpb.SigningRequest {
 	return &fsmpb.SigningRequest{Block: &fsmpb.SignedBlock{Slot: slot, SigningRoot: hash32(root)}}
 }
 
-// In each case, the other party stopped in slot 640, of epoch 20.
-func TestKeySignsAtOnceAfterItsQuarantine(t *testing.T) {
+// In each case, the key's former signer stopped in slot 640, the first of epoch 20.
+func TestKeySignsAfterQuarantineButNoSurroundVote(t *testing.T) {
 	t.Parallel()
 	const wait = 64 * slotMS
 	for name, stop := range map[string]func(*replica){
@@ -114,7 +115,7 @@ func TestKeySignsAtOnceAfterItsQuarantine(t *testing.T) {
 }
 
 // Requests of several pods share a command: one that is invalid must not stop the others.
-func TestInvalidRequestIsRefusedAlone(t *testing.T) {
+func TestInvalidSigningRequestIsRefusedAlone(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	keys := r.unused(1)

@@ -54,7 +54,7 @@ func populatedReplica(t rapid.TB) *replica {
 	return r
 }
 
-func TestRestoreGivesTheSameState(t *testing.T) {
+func TestSnapshotRestoresTheSameState(t *testing.T) {
 	t.Parallel()
 	r := populatedReplica(t)
 	snap := snapshot(t, r.View())
@@ -73,7 +73,7 @@ func TestRestoreGivesTheSameState(t *testing.T) {
 	}
 }
 
-func TestRestoreRefusesDamage(t *testing.T) {
+func TestDamagedSnapshotIsRefused(t *testing.T) {
 	t.Parallel()
 	snap := snapshot(t, populatedReplica(t).View())
 	m := populatedReplica(t).StateMachine
@@ -110,7 +110,7 @@ func resealed(t *testing.T, records ...*fsmpb.Record) []byte {
 	return buf.Bytes()
 }
 
-func TestRestoreRefusesRowsThatMakeNoSense(t *testing.T) {
+func TestSnapshotWithInvalidRowsIsRefused(t *testing.T) {
 	t.Parallel()
 	head := &fsmpb.Record{Record: &fsmpb.Record_Header{Header: &fsmpb.Header{Format: SnapshotFormat}}}
 	meta := &fsmpb.Record{Record: &fsmpb.Record_Meta{Meta: emptyMeta()}}
@@ -152,7 +152,7 @@ func TestRestoreRefusesRowsThatMakeNoSense(t *testing.T) {
 	}
 }
 
-func TestRestoreDistinguishesAFailedReadFromDamage(t *testing.T) {
+func TestSnapshotReadErrorIsNotDamage(t *testing.T) {
 	t.Parallel()
 	snap := snapshot(t, populatedReplica(t).View())
 	broken := errors.New("disk on fire")
@@ -162,7 +162,7 @@ func TestRestoreDistinguishesAFailedReadFromDamage(t *testing.T) {
 	require.NotErrorIs(t, err, ErrDamaged)
 }
 
-func TestWriteToReportsAFullDisk(t *testing.T) {
+func TestSnapshotReportsAFullDisk(t *testing.T) {
 	t.Parallel()
 	full := errors.New("disk full")
 	for limit := range 60 {
@@ -186,7 +186,7 @@ func (w *limitedWriter) Write(p []byte) (int, error) {
 }
 
 // The largest rows that commands can create must fit a snapshot.
-func TestLargestRowsFitASnapshot(t *testing.T) {
+func TestSnapshotHoldsTheLargestRows(t *testing.T) {
 	t.Parallel()
 	name := strings.Repeat("x", maxName)
 	p := &fsmpb.Pod{Namespace: name, Name: name, Uid: name}

@@ -94,7 +94,7 @@ func TestCloudsAndValidatorsShareNoReference(t *testing.T) {
 	}
 }
 
-func TestSubjectsNameWhatTheyOffer(t *testing.T) {
+func TestSubjectCommentsNameTheirEntryPoints(t *testing.T) {
 	t.Parallel()
 	source, err := readSource()
 	require.NoError(t, err)

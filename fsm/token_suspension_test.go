@@ -75,7 +75,7 @@ func TestRestoreKeepsTheSuspensionsOfBothStates(t *testing.T) {
 	}
 }
 
-func TestFoundSubjectIsSuspendedUntilItsLastSuspensionIsLifted(t *testing.T) {
+func TestSubjectIsSuspendedUntilAllSuspensionsEnd(t *testing.T) {
 	t.Parallel()
 	r := inTwoClusters(t)
 	r.ok(&fsmpb.SetSuspension{Email: "old@x", Subjects: []string{"1", "1", ""}})
@@ -92,7 +92,7 @@ func TestFoundSubjectIsSuspendedUntilItsLastSuspensionIsLifted(t *testing.T) {
 	require.Zero(t, r.View().ResumeStamp("other@x", "2"))
 }
 
-func TestRestoreKeepsFoundSubjectsAndEndedSessions(t *testing.T) {
+func TestRestoreKeepsSuspendedSubjectsAndSessions(t *testing.T) {
 	t.Parallel()
 	r := inTwoClusters(t)
 	r.ok(&fsmpb.SetSuspension{Email: "a@x", Subjects: []string{"1", "2"}})

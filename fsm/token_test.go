@@ -27,11 +27,11 @@ func testToken(n byte) *fsmpb.Token {
 	}
 }
 
-func TestTokensComeAndGo(t *testing.T) {
+func TestTokensAreCreatedAndRevoked(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	requested := testToken(1)
-	// set by the state machine only
+	// Only the state machine may set these fields.
 	requested.Id = "mine"
 	requested.CreatedBy = "me"
 	requested.CreatedWallMs = 77
@@ -85,7 +85,7 @@ func TestTokensComeAndGo(t *testing.T) {
 	}, actions)
 }
 
-func TestExtendingNeverShortensAToken(t *testing.T) {
+func TestTokenExtensionNeverShortens(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.ok(&fsmpb.CreateToken{Token: testToken(1)})
@@ -118,7 +118,7 @@ func TestExtendingNeverShortensAToken(t *testing.T) {
 	}, records)
 }
 
-func TestExtendingNeedsTheSafeguardLevel(t *testing.T) {
+func TestTokenExtensionNeedsItsFeatureLevel(t *testing.T) {
 	t.Parallel()
 	extend := command(1, 1, &fsmpb.ExtendTokens{})
 	require.ErrorIs(t, newReplicaAt(t, PoolLevel).View().Accepts(extend), Refused(FeatureRefused))
@@ -135,7 +135,7 @@ func TestAuditorTokenNeedsItsLevel(t *testing.T) {
 	r.ok(create)
 }
 
-func TestTokensThatAreRefused(t *testing.T) {
+func TestInvalidTokensAreRefused(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	for name, change := range map[string]func(*fsmpb.Token){
@@ -207,7 +207,7 @@ func TestTokenThatExpiredFirstIsEvicted(t *testing.T) {
 	require.Error(t, create(testToken(3)), "all others are valid")
 }
 
-func TestCheckFindsWrongTokens(t *testing.T) {
+func TestCheckDetectsInvalidTokens(t *testing.T) {
 	t.Parallel()
 	for want, x := range map[string]*fsmpb.Token{
 		"has the hash of":    {Id: "1234", Name: "n", Role: "viewer", Sha256: hash32(1)},
@@ -223,7 +223,7 @@ func TestCheckFindsWrongTokens(t *testing.T) {
 	}
 }
 
-// token follows created, extended and revoked tokens.
+// token updates the ledger for created, extended and revoked tokens.
 func (l *ledger) token(t rapid.TB, c *fsmpb.Command) {
 	t.Helper()
 	if x := c.GetCreateToken().GetToken(); x != nil {

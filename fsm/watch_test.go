@@ -46,7 +46,7 @@ func TestWatchPodFiresOnGrant(t *testing.T) {
 	})
 }
 
-func TestWaitEndsWithDone(t *testing.T) {
+func TestWatchEndsWhenItIsCanceled(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		changes := New().View().WatchPod("ns", "a")
@@ -60,7 +60,7 @@ func TestWaitEndsWithDone(t *testing.T) {
 	})
 }
 
-func TestWatchesFireForWhatTheyAreAbout(t *testing.T) {
+func TestWatchesFireOnlyForTheirRows(t *testing.T) {
 	t.Parallel()
 	pod := func(v *View) Changes { return v.WatchPod("ns", "a") }
 	waiting := func(v *View) Changes { return v.WatchWaiting("ns", "a") }
@@ -73,7 +73,7 @@ func TestWatchesFireForWhatTheyAreAbout(t *testing.T) {
 		"pod: nothing of it":   {pod, &fsmpb.SetMember{Member: &fsmpb.Member{NodeId: "n", RaftAddress: "r"}}, false},
 		"waiting: its request": {waiting, &fsmpb.Allocate{Pod: testPod("a", "1"), Keys: 1}, true},
 		"waiting: the reason":  {waiting, &fsmpb.SetDepositStatus{Code: "no-money", Detail: "1"}, true},
-		// In one table with the seed.
+		// The keyring is in the same table as the seed, so its change fires this watch too.
 		"waiting: the seed": {
 			waiting, &fsmpb.UpdateKeyring{
 				Sealed:         []byte("k"),

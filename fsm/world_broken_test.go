@@ -88,10 +88,11 @@ var brokenRules = map[string]brokenRule{
 	"returned keys keep it too": {"signing_justified.go", " || h.GetWasOutside()", ""},
 }
 
-// secondGuards has the rules that another file enforces too. Their build must lack both.
+// secondGuards has the rules that a second file also enforces. Their broken build must remove both
+// checks.
 var secondGuards = map[string]brokenRule{
 	"bans carry over": {"restore_sides.go", "if side == ", `if field.Name() == "no_keystores" || side == `},
-	// The invariant would end the history before the harm.
+	// This invariant would stop the history before any harm is done, so it is removed too.
 	"a change ends the bound": {"signing_source.go", "if h.GetSourceBound() != nil && (", "if false && ("},
 }
 

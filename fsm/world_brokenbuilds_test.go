@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// failingSeeds has a history that fails without each rule, unless one of rareHistories does. It
-// only saves time: if a seed is missing or no longer fails, the test searches, and logs the one
-// that it finds.
+// failingSeeds has, for each rule, the seed of a history that fails without it. Rules that
+// rareHistories cover have no entry. The list only saves time: if a seed is missing or no longer
+// fails, the test searches for another, and logs it.
 var failingSeeds = map[string]int{
 	"a later import counts":       61,
 	"absent keys are blocked":     120,

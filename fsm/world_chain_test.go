@@ -51,9 +51,9 @@ func (w *world) healChain() {
 	}
 }
 
-// confirmChain is "keys history confirm-chain". The operator's word is true: she names no key that
-// has voted on another chain. She knows nothing of its later signers, and the servers' beacon node
-// can lag by epochs.
+// confirmChain runs "keys history confirm-chain". The operator confirms only what is true: she
+// names no key that has voted on another chain. But she cannot know a key's later signers, and the
+// servers' beacon node can lag by epochs.
 func (w *world) confirmChain() {
 	head := w.slot - pick(w, []uint64{0, 0, 1, 3 * testSlotsPerEpoch})
 	c := &fsmpb.ConfirmChain{
@@ -128,7 +128,8 @@ var (
 	}
 )
 
-// story builds a history. Each kind has its own stream, so that a new one changes no other.
+// story builds a history. Each kind of history has its own random source, so that adding a kind
+// changes no other.
 type story struct {
 	random *rand.Rand
 	steps  []step

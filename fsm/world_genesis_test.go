@@ -24,7 +24,8 @@ func (w *world) skewedSlot() int64 {
 // clock is like skewedSlot, but returns 0 before genesis, as the servers do.
 func (w *world) clock() uint64 { return uint64(max(0, w.skewedSlot())) }
 
-// nothingCanBeSigned is the API's reason to give a keystore a file without a watermark.
+// nothingCanBeSigned repeats the API's condition for writing a slashing protection file without a
+// watermark.
 func (w *world) nothingCanBeSigned(key []byte) bool {
 	h := w.view().SigningHistory(key)
 	isEmpty := h.GetAttestation() == nil && h.GetBlock() == nil

@@ -12,9 +12,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// The judge of this file is one sentence: after any restore and the steps that "restore status"
-// prints, nothing that the operator had taken back is in force without her choice. She takes back
-// one thing of every kind.
+// This file checks one invariant: after any restore, and the steps that "restore status" prints, no
+// right that the operator had revoked is in force again unless she chose that. She revokes one
+// right of every kind.
 
 // A right is something that the operator can take back, such as "group ops". Its first word is its
 // kind.
@@ -29,7 +29,7 @@ func takenBackHarm(kind string) harm { return harm("what was taken back is in fo
 
 // grants has the operator's cloud, and what she has taken back.
 type grants struct {
-	// cloud is her file. It is nil until she has one.
+	// cloud is the file that she applies. It is nil until she has one.
 	cloud     *cloudFile
 	takenBack map[right]bool
 	// labeled has the generation on the namespace in each Kubernetes cluster.
@@ -376,8 +376,8 @@ func (w *world) rightsInForce() (rights []right) {
 			rights = append(rights, right("namespace "+p.GetName()))
 		}
 		rights = append(rights, rightsOfBuilders(BiddingOf(p))...)
-		// To confirm without the flag, while the status names both addresses, is to choose the
-		// backup's.
+		// If the status names both addresses, and the operator confirms without the flag, she has
+		// chosen the backup's address.
 		named := cmp.Or(p.GetDisputed().GetDiscarded(), p.GetSettings())
 		if w.keptRecipients || proto.Equal(named, p.GetSettings()) {
 			rights = append(rights, right(fmt.Sprintf("fee-recipient %x", p.GetSettings().GetFeeRecipient())))

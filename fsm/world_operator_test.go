@@ -23,9 +23,9 @@ type memory struct {
 type departure int
 
 const (
-	// arriving keys are meant to be stopped outside.
+	// arriving means that the key moves into the cluster, so its outside validator should stop.
 	arriving departure = iota + 1
-	// gone keys are meant to stay outside.
+	// gone means that the key has left the cluster permanently.
 	gone
 )
 
@@ -155,9 +155,9 @@ func (w *world) importKey(key []byte) bool {
 	return fresh[0]
 }
 
-// confirmStopped is --all-adopted, which is about pods that the cluster has forgotten, and
-// --all-imported, which is about the earlier users of keys that are moving in. Both also cover
-// parties that the cluster cannot know of.
+// confirmStopped confirms with --all-adopted and --all-imported. The first covers pods that the
+// cluster has forgotten, and the second the former signers of imported keys. Both also cover
+// signers that the cluster cannot know of.
 func (w *world) confirmStopped() {
 	for _, k := range w.keys(IsQuarantinedSinceImport) {
 		key := k.GetPubkey()
@@ -182,8 +182,8 @@ func (w *world) confirmStopped() {
 	}
 }
 
-// checkChain finds every awaited key quiet, because a validator that was not stopped may just be
-// down.
+// checkChain reports every key that waits for the chain as inactive. That is the worst case: a
+// validator that was never stopped may only be down for the moment.
 func (w *world) checkChain() {
 	for _, k := range w.keys(WaitsForChain) {
 		w.try(&fsmpb.ObserveActivity{Epoch: w.epoch(), Quiet: w.r.finding(k.GetPubkey())})

@@ -24,7 +24,8 @@ type payments struct {
 	// idle has the keys that have been in quarantine without a pod since the last restore was
 	// confirmed.
 	idle map[string]bool
-	// rehearsing is set from a restore until the operator asks for its confirmation.
+	// rehearsing is set from a restore until the operator tries to confirm it. Until then, the
+	// restore may be only a rehearsal.
 	rehearsing bool
 	// restoredNonce is the next nonce according to the last restored backup.
 	restoredNonce uint64
@@ -253,8 +254,8 @@ func (w *world) signDeposits() {
 	}
 }
 
-// needsKey reports whether a pool would still lack a key if the operator had already cleared all
-// idle ones.
+// needsKey reports whether a pool would still lack a key if the operator had already ended the
+// quarantine of all idle keys.
 func (w *world) needsKey(v *View, pool string) bool {
 	lacking := int(v.Pool(pool).GetSettings().GetSharedKeys())
 	if pool == DefaultPool {

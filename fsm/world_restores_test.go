@@ -70,7 +70,8 @@ func (w *world) totalLossAndTwoRestores() {
 	older := w.latestBackup(1)
 	newer := w.latestBackup(0)
 	known := maps.Clone(w.takenBack)
-	// Labels have no safe side, so they are only named if the backups come from two histories.
+	// A restore cannot tell which of two labels is safer. So if the backups come from two
+	// histories, it only reports the difference.
 	twoHistories := lastSharedRecord(older.view, newer.view) < older.view.AuditHead().Seq
 	maps.DeleteFunc(known, func(r right, _ bool) bool {
 		return !newer.takenBack[r] || (twoHistories && r.harm() == takenBackHarm("label"))
@@ -85,13 +86,15 @@ func (w *world) totalLossAndTwoRestores() {
 	}
 	w.restore(older)
 	w.restore(newer)
-	// A needless dispute would end every history before it can do worse.
+	// Only half of the histories check this. Otherwise a needless dispute would end each of them
+	// before it could reach a worse harm.
 	if newer.view.Meta().GetRestore() == nil && w.oneIn(2) {
 		w.checkNothingOlderIsDisputed()
 	}
 }
 
-// checkNothingOlderIsDisputed allows only what every restore into a new cluster withholds.
+// checkNothingOlderIsDisputed forbids every dispute, except those that any restore into a new
+// cluster has.
 func (w *world) checkNothingOlderIsDisputed() {
 	for p := range w.view().Pools() {
 		w.forbid(p.GetDisputed() != nil, olderDisputed, "pool %s", p.GetName())
@@ -167,8 +170,8 @@ func (w *world) checkRestoredKeys(b worldBackup, discarded *View) {
 		key := was.GetPubkey()
 		k := w.view().Key(key)
 		importUndone := was.GetReturned() && was.GetRetiredReason() == "" && w.view().CanReturn(k)
-		// Level 6 names nothing. Judging that here too would end each history before an old export
-		// can do harm.
+		// A restore at level 6 reports no undone import. That is not checked at that level, or each
+		// history would end here before an old export could do harm.
 		if (was.GetImported() && k == nil) || (importUndone && w.level >= GateLevel) {
 			requireNamed(key)
 		}

@@ -35,7 +35,7 @@ func (w *world) shownJustified() uint64 {
 	return w.justifiedIn(w.epoch())
 }
 
-// observeJustified is the leader's question to its beacon node.
+// observeJustified records the justified epoch of the servers' beacon node, as the leader does.
 func (w *world) observeJustified() {
 	if w.beacon.configured {
 		present := w.clock() / testSlotsPerEpoch
@@ -49,7 +49,8 @@ func (w *world) split() {
 	w.beacon.strays = true
 }
 
-// repairSplit brings all back. The manual's promise covers only what the leader had time to see.
+// repairSplit returns all to the right chain. The manual's promise covers only the epochs that the
+// leader had time to see.
 func (w *world) repairSplit() {
 	w.pass(unknownMarginSlots)
 	w.straying = false
@@ -114,7 +115,8 @@ func (w *world) followAdvice() {
 	}
 }
 
-// confirmOutsiders confirms the chain for each key that keeps the former record, if that is true.
+// confirmOutsiders confirms the chain for each key that an outside source still blocks, if that key
+// has never voted on another chain.
 func (w *world) confirmOutsiders() {
 	c := w.chainToConfirm()
 	for _, k := range w.keys(w.hasFollowedChain) {
@@ -152,8 +154,8 @@ func (w *world) haveFollowedChain(named func(*fsmpb.Key) bool) bool {
 	return !slices.ContainsFunc(w.keys(named), strayed)
 }
 
-// These phrases stay within what the manual promises: the servers' beacon node follows every chain
-// that a signer follows, and no disk is lost after it was repaired.
+// These sequences of steps stay within what the manual promises: the servers' beacon node follows
+// every chain that a signer follows, and no disk is lost after that node was repaired.
 var (
 	splitOpenings = []string{
 		"ask-a lead mine lead ask-a duties",

@@ -128,7 +128,8 @@ var rareHistories = []string{
 		"confirm wait resume export",
 	// The backup is older than a pool's ban on keystores.
 	"grow-pool lead mine lead backup ban restore-last confirm wait export",
-	// No nonce shows the restored cluster that its account was stopped.
+	// The account is stopped after the backup, and no used nonce reveals that to the restored
+	// cluster.
 	"backup stop-account restore-last confirm ask-a lead",
 	// A pod is released while its key has to wait, so that the discarded state or the backup still
 	// lists it.
@@ -169,8 +170,8 @@ func playRareHistories(t *testing.T) {
 	}
 }
 
-// The entries of level 6 are decided as ever, so its restores show that the model can find each
-// kind of harm.
+// Entries of level 6 are still decided with that level's faults. So its restores show that the
+// model can find each kind of harm.
 func TestModelFindsTheFaultsOfLevel6(t *testing.T) {
 	t.Parallel()
 	requireHarms(t, SafeguardLevel,
@@ -374,8 +375,8 @@ var actions = map[string]func(*world){
 	"total-loss-two-restores": (*world).totalLossAndTwoRestores,
 }
 
-// These are the phrases that histories are made of. Steps that are drawn evenly almost never add up
-// to an incident.
+// Histories are built from these phrases, which are short sequences of steps. Single steps, drawn
+// uniformly, almost never form an incident.
 var (
 	keyPhrases = []string{
 		"ask-a duties",
@@ -551,7 +552,7 @@ var (
 	}
 )
 
-// theme has the phrases for each part of an incident.
+// theme has the phrases for each part of one kind of incident.
 type theme struct{ openings, life, disasters, aftermath []string }
 
 var themes = []theme{
@@ -648,8 +649,8 @@ var themes = []theme{
 	},
 }
 
-// incident returns a history: life, a backup, more life, a restore, repairs, the confirmation, and
-// pods that want their keys.
+// incident returns a history: normal use, a backup, more use, a restore, repairs, the confirmation,
+// and pods that request their keys.
 func incident(seed uint64) (steps []step) {
 	random := rand.New(rand.NewPCG(seed, 1))
 	add := func(n int, phrases ...string) {

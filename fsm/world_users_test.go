@@ -37,8 +37,8 @@ type secretCopy struct {
 	history   *fsmpb.SigningHistory
 	// watermarked clients have imported slashing protection, and may therefore try any source.
 	watermarked bool
-	// overlooked copies are in pods that the operator stops only if the cluster names them, as long
-	// as it has its disks.
+	// overlooked means that the operator stops this pod only if the cluster names it. That holds as
+	// long as the cluster has its disks.
 	overlooked bool
 }
 
@@ -149,8 +149,8 @@ func (w *world) askKeystores(name string) {
 	}
 }
 
-// signedRecently is the API's reason to let a pod without slashing protection wait for keys of the
-// remote signer.
+// signedRecently repeats the API's condition under which a pod without slashing protection must
+// wait for keys of the remote signer.
 func (w *world) signedRecently(key []byte) bool {
 	h := w.view().SigningHistory(key)
 	return max(h.GetAttestation().GetTarget(), h.GetBlock().GetSlot()/testSlotsPerEpoch)+1 >= w.epoch()
@@ -168,7 +168,7 @@ func (w *world) replacePod() {
 	w.askKeystores("a")
 }
 
-// duties lets every party try to sign, whatever the cluster thinks of it.
+// duties lets every party try to sign, whether or not the cluster lists it as a holder.
 func (w *world) duties() {
 	w.signWithCopies(func(*secretCopy) bool { return true })
 	w.try(&fsmpb.SetPoolPod{Pool: sharedPool, Pod: &fsmpb.PoolPod{Pod: w.pod("s"), State: fsmpb.PoolPod_STATE_READY}})

@@ -23,7 +23,7 @@ type wishes struct {
 	deletedPods map[string]bool
 	// brought has the keys that were imported so that no deposit is needed.
 	brought map[string]bool
-	// untold is set while the cluster can know of no reason to doubt its backup, because its disks
+	// untold is set while the cluster cannot know that its backup is outdated, because its disks
 	// were lost.
 	untold bool
 }

@@ -90,7 +90,7 @@ func TestLeaderThatCannotCommitIsRestarted(t *testing.T) {
 	}
 }
 
-func TestTickThatIsNeverAnswered(t *testing.T) {
+func TestUnansweredTickStopsTheNode(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		s, end := unprocessedSession(t)

@@ -20,7 +20,7 @@ import (
 // They run real nodes with real Raft and data folders in one process. The network is simulated, so
 // a test can cut it, and the time is virtual ([rafttest.Run]), so a busy machine causes no timeout.
 
-func TestAllAgree(t *testing.T) {
+func TestReplicasHaveTheSameState(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -37,7 +37,7 @@ func TestAllAgree(t *testing.T) {
 	})
 }
 
-func TestFollowerRefuses(t *testing.T) {
+func TestFollowerRefusesProposals(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -50,7 +50,7 @@ func TestFollowerRefuses(t *testing.T) {
 	})
 }
 
-func TestLeaderLost(t *testing.T) {
+func TestLeaderLossKeepsTheState(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -71,7 +71,7 @@ func TestLeaderLost(t *testing.T) {
 	})
 }
 
-func TestAllRestart(t *testing.T) {
+func TestStateSurvivesARestartOfAllNodes(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -92,7 +92,7 @@ func TestAllRestart(t *testing.T) {
 	})
 }
 
-func TestStepDown(t *testing.T) {
+func TestStepDownTransfersLeadership(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -130,7 +130,7 @@ func TestNodeDoesNotLeadAfterStepDown(t *testing.T) {
 	})
 }
 
-func TestStepDownAlone(t *testing.T) {
+func TestStepDownWithoutAnotherVoter(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 1)
@@ -138,7 +138,7 @@ func TestStepDownAlone(t *testing.T) {
 	})
 }
 
-func TestPartition(t *testing.T) {
+func TestPartitionedLeaderLosesItsQuorum(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -255,7 +255,7 @@ func TestSnapshotAndRestart(t *testing.T) {
 	})
 }
 
-func TestManyLeadersInARow(t *testing.T) {
+func TestLeadershipChangesManyTimes(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestConfig(t *testing.T) {
+func TestInvalidConfigIsRejected(t *testing.T) {
 	t.Parallel()
 	good := Config{Name: "n1", RaftAdvertise: "127.0.0.1:1", Sealer: &fakeSealer{}}
 	c := good

@@ -24,7 +24,7 @@ import (
 
 // Kinds of damage to the files of a stopped node, and the errors at its next start.
 // internal/datadir/DESIGN.md has the same table.
-func TestDamageIsRefused(t *testing.T) {
+func TestDamagedDataIsRefused(t *testing.T) {
 	t.Parallel()
 	whole := sharedFolder(t)
 	other := sharedFolder(t)

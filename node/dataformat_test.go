@@ -36,7 +36,7 @@ func asFormat1(t *testing.T, path string) {
 }
 
 // After a crash at any step of raising the format, the next start has the term and the vote.
-func TestFormatIsRaisedAfterAnyCrash(t *testing.T) {
+func TestDataFormatIsRaisedAfterAnyCrash(t *testing.T) {
 	t.Parallel()
 	whole := sharedFolder(t)
 	before, copied := promised(t, whole)
@@ -102,7 +102,7 @@ func TestVoteOfEarlierVersionIsKept(t *testing.T) {
 }
 
 // Every vote is in both stores, so a downgrade is possible at any time.
-func TestElectionIsInBothStores(t *testing.T) {
+func TestTermAndVoteAreInBothStores(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)

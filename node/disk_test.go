@@ -73,7 +73,7 @@ func proposeLater(ctx context.Context, m *member, id string) <-chan error {
 	return outcome
 }
 
-func TestLeaderWhoseDiskHangsGivesWay(t *testing.T) {
+func TestLeaderWithHangingDiskStepsDown(t *testing.T) {
 	t.Parallel()
 	for name, startWrite := range map[string]func(context.Context, *member){
 		"in the background": func(ctx context.Context, m *member) { proposeLater(ctx, m, "hangs") },
@@ -110,7 +110,7 @@ func TestLeaderWhoseDiskHangsGivesWay(t *testing.T) {
 	}
 }
 
-func TestLeadershipStaysIfNoMajorityCanWrite(t *testing.T) {
+func TestLeadershipStaysIfNoQuorumCanWrite(t *testing.T) {
 	t.Parallel()
 	for name, frozen := range map[string]func(c *testCluster, leader *member) []*member{
 		"all":            func(c *testCluster, _ *member) []*member { return c.members },
@@ -166,7 +166,7 @@ func TestFollowerWhoseDiskHangsIsNotReady(t *testing.T) {
 	})
 }
 
-func TestLeaderKeepsOfficeIfOthersAreSealed(t *testing.T) {
+func TestLeaderStaysIfOthersAreSealed(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c, freeze := freezableCluster(t)

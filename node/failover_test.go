@@ -27,7 +27,7 @@ func withoutTimeouts(t *testing.T, size int) (*testCluster, *member) {
 	return c, c.leader()
 }
 
-func TestEndedLeaderIsReplacedWithoutATimeout(t *testing.T) {
+func TestCrashedLeaderIsReplacedWithoutATimeout(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{3, 5} {
 		t.Run(strconv.Itoa(size), func(t *testing.T) {
@@ -48,7 +48,7 @@ func TestEndedLeaderIsReplacedWithoutATimeout(t *testing.T) {
 	}
 }
 
-func TestSealedNodeConfirmsButDoesNotStand(t *testing.T) {
+func TestSealedNodeVotesButIsNoCandidate(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c, old := withoutTimeouts(t, 3)
@@ -60,7 +60,7 @@ func TestSealedNodeConfirmsButDoesNotStand(t *testing.T) {
 	})
 }
 
-func TestRequestsDoNotWaitForALeaderThatNeverWas(t *testing.T) {
+func TestRequestsDoNotWaitWithoutAnyFormerLeader(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		m := newMember(t, rafttest.NewWires(), "alone")

@@ -83,7 +83,6 @@ keysteward_disk_low 1
 	})
 }
 
-// Other reasons for which a leader transfers leadership.
 func TestUnhealthyLeaderTransfersLeadership(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {

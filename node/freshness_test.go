@@ -43,7 +43,7 @@ func (c *testCluster) current(path string) map[*member]*Freshness {
 	return all
 }
 
-func TestMajorityStaysCurrentThroughElection(t *testing.T) {
+func TestQuorumStaysCurrentThroughAnElection(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -59,7 +59,7 @@ func TestMajorityStaysCurrentThroughElection(t *testing.T) {
 	})
 }
 
-func TestReachingTheLeaderDoesNotMakeCurrent(t *testing.T) {
+func TestLeaderContactDoesNotMakeANodeCurrent(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -113,7 +113,7 @@ func TestLeadersTokenIsKnownAtOnce(t *testing.T) {
 	})
 }
 
-func TestCurrentWithOlderOrSealedLeader(t *testing.T) {
+func TestNodeIsCurrentWithAnOlderOrSealedLeader(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		for _, f := range newCluster(t, 3).current("/not-served") {

@@ -46,7 +46,7 @@ func TestEveryLeadershipNotificationEndsTheSession(t *testing.T) {
 	})
 }
 
-func TestCommit(t *testing.T) {
+func TestCommitIsRetriedWhileTheNodeLeads(t *testing.T) {
 	t.Parallel()
 	transfer := fmt.Errorf("x: %w", raft.ErrLeadershipTransferInProgress)
 	for name, tc := range map[string]struct {
@@ -188,7 +188,7 @@ func TestSealedNodeTransfersLeadership(t *testing.T) {
 	})
 }
 
-func TestAllSealed(t *testing.T) {
+func TestAllNodesSealed(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(m *member) { m.sealer.seal("no key at all") })

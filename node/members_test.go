@@ -20,7 +20,7 @@ import (
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
-func TestNameOf(t *testing.T) {
+func TestMemberNameComesFromItsID(t *testing.T) {
 	t.Parallel()
 	for id, want := range map[string]string{
 		"n1-0a0b0c0d": "n1", "ks-0-0a0b0c0d": "ks-0", "-0a0b0c0d": "", "n1": "", "n1-0a": "", "": "",
@@ -39,7 +39,7 @@ func (m *member) configuration() Configuration {
 
 // Members are added and removed one by one. Changes based on an outdated configuration are
 // rejected.
-func TestMembersChange(t *testing.T) {
+func TestMembersAreAddedAndRemovedOneByOne(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -122,7 +122,7 @@ func TestTransferLeadership(t *testing.T) {
 	})
 }
 
-func TestClusterOfAFolder(t *testing.T) {
+func TestClusterIDOfADataFolder(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		m := newMember(t, rafttest.NewWires(), "n1")

@@ -41,7 +41,7 @@ func TestStartAndCloseAtOnce(t *testing.T) {
 	})
 }
 
-func TestOpenFails(t *testing.T) {
+func TestFailedOpenClosesTheLink(t *testing.T) {
 	t.Parallel()
 	for name, spoil := range map[string]func(*member){
 		"configuration": func(m *member) { m.cfg.Name = "" },
@@ -96,7 +96,7 @@ func TestBootstrapOfOldNode(t *testing.T) {
 
 // An entry that cannot be applied stops the node. Later entries are not applied, read or stored in
 // a snapshot.
-func TestEntryThatCanNotBeApplied(t *testing.T) {
+func TestUnappliableEntryStopsTheNode(t *testing.T) {
 	t.Parallel()
 	newer, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{{Version: fsm.CommandVersion + 1}}})
 	require.NoError(t, err)
@@ -156,7 +156,7 @@ func (b *brokenSink) Write(p []byte) (int, error) { return len(p), b.writeErr }
 func (b *brokenSink) Cancel() error               { b.cancelled = true; return nil }
 func (b *brokenSink) Close() error                { return b.closeErr }
 
-func TestPersist(t *testing.T) {
+func TestSnapshotPersistReportsAFullDisk(t *testing.T) {
 	t.Parallel()
 	full := errors.New("disk full")
 	view := fsm.New().View()
@@ -189,7 +189,7 @@ func TestLeavingLogsNoErrors(t *testing.T) {
 }
 
 // A node whose state differs from the majority's stops with an error. The others continue.
-func TestNodeThatDiffersStops(t *testing.T) {
+func TestDivergedNodeStops(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)

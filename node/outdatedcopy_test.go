@@ -45,7 +45,7 @@ func TestOutdatedCopyStartsOnlyAfterARecovery(t *testing.T) {
 }
 
 // The leader needs the copy for its majority.
-func TestCopyCountsForNoMajorityEvenIfItsMarkFails(t *testing.T) {
+func TestOutdatedCopyJoinsNoQuorumIfItsMarkFails(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 2)

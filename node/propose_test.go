@@ -197,7 +197,7 @@ type fakeFuture struct {
 func (f fakeFuture) Error() error  { return f.err }
 func (f fakeFuture) Response() any { return f.response }
 
-func TestOutcomes(t *testing.T) {
+func TestProposalOutcomesAreClassified(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		future fakeFuture
@@ -232,7 +232,7 @@ func TestOutcomes(t *testing.T) {
 }
 
 // Waiting reads share one barrier, and include all acknowledged writes.
-func TestBarrier(t *testing.T) {
+func TestBarrierMakesReadsLinearizable(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)

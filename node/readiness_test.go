@@ -25,7 +25,7 @@ func states(m *member) map[string]bool {
 	return s
 }
 
-func TestChecksOfALoneNode(t *testing.T) {
+func TestReadinessOfASingleNode(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		m := newMember(t, rafttest.NewWires(), "n1")
@@ -68,7 +68,7 @@ func announce(t *testing.T, c *testCluster) {
 	c.agree()
 }
 
-func TestChecksOfACluster(t *testing.T) {
+func TestReadinessOfACluster(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -105,7 +105,7 @@ func TestChecksOfACluster(t *testing.T) {
 	})
 }
 
-func TestLag(t *testing.T) {
+func TestMemberLagIsReported(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -157,7 +157,7 @@ func TestLag(t *testing.T) {
 
 // A node that lags far behind is not ready after its first contact with the leader, although it has
 // applied everything up to its own commit index.
-func TestCaughtUp(t *testing.T) {
+func TestLaggingNodeIsNotReadyUntilCaughtUp(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -174,7 +174,7 @@ func TestCaughtUp(t *testing.T) {
 }
 
 // Callers are not redirected to a sealed Raft leader without a session.
-func TestLeaderWithoutASession(t *testing.T) {
+func TestReadinessOfALeaderWithoutASession(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 1)
@@ -191,7 +191,7 @@ func TestLeaderWithoutASession(t *testing.T) {
 }
 
 // The status of a single sealed node is consistent: elected, but without a session and without lag.
-func TestASealedNodeAlone(t *testing.T) {
+func TestReadinessOfASingleSealedNode(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		m := newMember(t, rafttest.NewWires(), "n1")
@@ -232,7 +232,7 @@ func TestLeaderDetailNamesTheLeader(t *testing.T) {
 	})
 }
 
-func TestFailureTolerance(t *testing.T) {
+func TestFailureToleranceFollowsTheQuorum(t *testing.T) {
 	t.Parallel()
 	for voters, want := range []int{0, 0, 0, 1, 1, 2, 2, 3} {
 		s := Status{Peers: []Peer{{ID: "learner", Silent: true}}}

@@ -115,7 +115,7 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 func err2[T any](_ T, err error) error { return err }
 
 // An interrupted recovery can be repeated, and the node could also start without it.
-func TestRecoverAgain(t *testing.T) {
+func TestInterruptedRecoveryCanBeRepeated(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 1)
@@ -143,7 +143,7 @@ func TestRecoverAgain(t *testing.T) {
 	})
 }
 
-func TestWhatCanNotBeRecovered(t *testing.T) {
+func TestRecoverRefusesUnusableFolders(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		m := newMember(t, rafttest.NewWires(), "n1")

@@ -59,9 +59,9 @@ func TestCostlyEntriesCauseASnapshot(t *testing.T) {
 	}
 }
 
-// TestPacedWriter: with writes of any size, all data is written, every part is synced, and pauses
-// are not longer than the writes.
-func TestPacedWriter(t *testing.T) {
+// With writes of any size, all data is written, every part is synced, and pauses are not longer
+// than the writes.
+func TestSnapshotWritesArePaced(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		var out bytes.Buffer
@@ -82,8 +82,8 @@ func TestPacedWriter(t *testing.T) {
 	})
 }
 
-// TestSnapshotIsSyncedMeanwhile: syncSnapshot finds the file of a snapshot in progress.
-func TestSnapshotIsSyncedMeanwhile(t *testing.T) {
+// syncSnapshot must find the file of a snapshot in progress.
+func TestSnapshotIsSyncedWhileItIsWritten(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 1)

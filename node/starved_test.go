@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
-func TestSlowControllerEndsOnlyNodeWithProcessorTime(t *testing.T) {
+func TestSlowControllerStopsNoStarvedNode(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		release := make(chan struct{})

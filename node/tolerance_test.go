@@ -80,7 +80,7 @@ func TestToleranceAgreesWithTryingAllFailures(t *testing.T) {
 	})
 }
 
-func TestOnlyRunningVotersThatReportHaveBrokenLinks(t *testing.T) {
+func TestBrokenLinksCountOnlyForReportingVoters(t *testing.T) {
 	t.Parallel()
 	members := []Member{{ID: "a", Voter: true}, {ID: "b", Voter: true}, {ID: "c", Voter: true}, {ID: "joining"}}
 	both := []BrokenLink{{From: "b", To: "c"}, {From: "c", To: "b"}}

@@ -76,7 +76,7 @@ func newStranger(t *testing.T) *raft.NetworkTransport {
 // at returns the address at which a stranger reaches the node with this ID.
 func at(id, address string) raft.ServerAddress { return raft.ServerAddress(id + "@" + address) }
 
-// slow sets election timeouts that no test reaches, so that leaders change only by crown.
+// slow sets election timeouts that no test reaches, so that leaders change only by electNow.
 func slow(m *member) {
 	m.cfg.HeartbeatTimeout = 10 * time.Second
 	m.cfg.ElectionTimeout = 10 * time.Second

@@ -23,7 +23,7 @@ func (s shiftedClocks) RoundTrip(*http.Request) (*http.Response, error) {
 	return answer.Result(), nil
 }
 
-func TestOutvotedLeaderWithoutSuccessorUsesTheTimeOfTheOthers(t *testing.T) {
+func TestOutvotedLeaderUsesTheTimeOfTheOthers(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		log := slog.New(slog.DiscardHandler)

@@ -54,7 +54,7 @@ func values(t *testing.T, c prometheus.Collector) map[string]float64 {
 	return list
 }
 
-func TestNodeIsMeasured(t *testing.T) {
+func TestNodeExportsMetrics(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -110,7 +110,7 @@ func keysOf(m map[string]float64) (list []string) {
 	return list
 }
 
-func TestOutcomesAreCounted(t *testing.T) {
+func TestProposalOutcomesAreCounted(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		err  error

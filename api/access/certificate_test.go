@@ -27,7 +27,7 @@ func certificateFor(cn string, organizations ...string) *x509.Certificate {
 	}
 }
 
-func TestCertificatesByOrganization(t *testing.T) {
+func TestCertificateRoleComesFromItsOrganization(t *testing.T) {
 	t.Parallel()
 	var roles *CertificateRoles
 	for name, c := range map[string]struct {
@@ -61,7 +61,7 @@ func TestCertificatesByOrganization(t *testing.T) {
 	require.ErrorContains(t, err, "expired", "connections outlive certificates")
 }
 
-func TestCertificatesByFile(t *testing.T) {
+func TestCertificateRoleComesFromTheRolesFile(t *testing.T) {
 	t.Parallel()
 	roles, err := roleFile(t, `{"certificates":[
 		{"commonName":"jane","organization":"ops","role":"admin"},

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestDelegationsBetweenVersions(t *testing.T) {
+func TestDelegationsWorkBetweenVersions(t *testing.T) {
 	t.Parallel()
 	const releasedPurpose = "forwarded request"
 	type released struct {

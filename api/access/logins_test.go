@@ -22,7 +22,7 @@ func TestLoginsAreBounded(t *testing.T) {
 	require.LessOrEqual(t, l.failedReviews.addresses.Len(), maxVerified)
 }
 
-func TestNetwork(t *testing.T) {
+func TestNetworkOfAClientAddress(t *testing.T) {
 	t.Parallel()
 	for remote, want := range map[string]string{
 		"192.0.2.1":        "192.0.2.1",

@@ -27,7 +27,7 @@ func TestAddressesMatchOnlyApartFromLetterCase(t *testing.T) {
 	}
 }
 
-func TestNameIsExactOrNoAddress(t *testing.T) {
+func TestPersonNameIsExactOrNoAddress(t *testing.T) {
 	t.Parallel()
 	for _, exact := range []string{
 		"o'neill@example.org", "özlem@bücher.example", "a#EXT#=b&c@x", "a@" + strings.Repeat("b", 190),

@@ -15,7 +15,7 @@ import (
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
-func TestRenewedCertificateIsAnnouncedOnlyIfItsRenewalFails(t *testing.T) {
+func TestRenewedCertificateWarnsOnlyIfRenewalFails(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "tls.crt")

@@ -36,7 +36,7 @@ func TestDetailsAreSentences(t *testing.T) {
 	}
 }
 
-func TestEveryKindOfProofHasWords(t *testing.T) {
+func TestProofOfTerminationHasATextForEveryKind(t *testing.T) {
 	t.Parallel()
 	for number, kind := range fsmpb.Proof_Kind_name {
 		if number != 0 {

@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmtest"
 )
 
-func TestOwnerOfAPoolReadsOnlyDetailsThatAreKnownToBeOfThatPool(t *testing.T) {
+func TestPoolOwnerReadsNoDetailOfAnUnknownPool(t *testing.T) {
 	t.Parallel()
 	owner := &access.Caller{Role: access.RoleViewer, Pools: []string{"demo"}}
 	ofPool := &fsmpb.Audit{Action: "pool.put", Object: "demo", Outcome: audit.OutcomeDone}

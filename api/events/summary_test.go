@@ -46,7 +46,7 @@ func TestSummaryRevealsNoHiddenDetail(t *testing.T) {
 	}
 }
 
-func TestOwnerOfAPoolReadsOnlyItsDetails(t *testing.T) {
+func TestPoolOwnerReadsOnlyItsDetails(t *testing.T) {
 	t.Parallel()
 	owner := &access.Caller{Role: access.RoleViewer, Pools: []string{"demo"}}
 	for _, tc := range []struct{ action, detail, outcome, summary string }{

@@ -32,7 +32,7 @@ func exampleGrid(last ...wire.EpochCell) wire.EpochGrid {
 	}
 }
 
-func TestLeadersLineUpWithTheCellsAtBothWidths(t *testing.T) {
+func TestGridLeadersAlignWithTheirCells(t *testing.T) {
 	t.Parallel()
 	drawn := newGrid(exampleGrid())
 	require.Equal(t, []leaderSpan{

@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/api/overview"
 )
 
-func TestPageDoesNotAskForHealthForAVisitorWithoutSignIn(t *testing.T) {
+func TestPageReadsNoHealthWithoutSignIn(t *testing.T) {
 	t.Parallel()
 	withoutOverview := &viewRequest{call: &httpserver.Call{}}
 	var health healthIndex

@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestPageDoesNotOfferToPauseAKeyThatSignedInQuarantine(t *testing.T) {
+func TestPageOffersNoPauseForAQuarantinedKey(t *testing.T) {
 	t.Parallel()
 	operator := access.Caller{Role: access.RoleOperator}
 	v := &viewRequest{call: &httpserver.Call{Caller: operator}, state: fsm.New().View()}

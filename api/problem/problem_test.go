@@ -14,7 +14,7 @@ func TestEveryKindHasStatusAndTitle(t *testing.T) {
 	}
 }
 
-func TestNameOfABadFieldIsNoFormat(t *testing.T) {
+func TestFieldNameIsNotUsedAsAFormatString(t *testing.T) {
 	t.Parallel()
 	p := BadField("100%s", "given %d times", 2)
 	require.Equal(t, "100%s: given 2 times", p.Detail)

@@ -382,7 +382,7 @@ func TestBlocksMissedWhileAnImportStartsNeedNoAttention(t *testing.T) {
 	})
 }
 
-func TestJudgeFindsFalseEarlyAndMissingAlarms(t *testing.T) {
+func TestAlarmJudgeFindsFalseEarlyAndMissingAlarms(t *testing.T) {
 	t.Parallel()
 	var judge apitest.Alarms
 	judge.May("by-chance")
@@ -402,7 +402,7 @@ func TestKeyShowsItsPlaceInTheDepositQueue(t *testing.T) {
 		w.chain.change(func() {
 			w.chain.Deposits = append(slices.Repeat([]validator.DepositData{foreign}, 80), ours, foreign, ours)
 		})
-		// Eight deposits leave in each epoch.
+		// Eight deposits leave the queue in each epoch.
 		expected := w.genesis.Add(time.Duration(w.slot/simSlots+11) * simEpoch).UTC()
 		w.run(1)
 		require.Equal(w, wire.QueuePlace{Place: 81, Length: 83, Expected: expected},

@@ -168,7 +168,7 @@ func TestHolderKeepsKeysWhileNewUIDWaits(t *testing.T) {
 }
 
 // The request can be taken over or withdrawn between command and answer.
-func TestSupersededRequest(t *testing.T) {
+func TestAllocationRequestIsSupersededMeanwhile(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	supersededBy := func(cmd *fsmpb.Command) wire.PendingAllocation {
@@ -204,7 +204,7 @@ func TestCommandCarriesCallerAndRequestID(t *testing.T) {
 	require.False(t, cmd.GetAllocate().GetDisclose())
 }
 
-func TestOutcomesOfProposing(t *testing.T) {
+func TestAllocationReportsEachProposalOutcome(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		err    error
@@ -236,7 +236,7 @@ func TestOutcomesOfProposing(t *testing.T) {
 }
 
 // The answer to an applied command was lost: repeating it joins the request.
-func TestRepeatAfterUnknownOutcomePlansNothingMore(t *testing.T) {
+func TestAllocationRetryCausesNoDoubleDeposit(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	h.node.onPropose = func(apply func() (any, error)) (any, error) {
@@ -250,7 +250,7 @@ func TestRepeatAfterUnknownOutcomePlansNothingMore(t *testing.T) {
 	require.Equal(t, 4, h.node.View().Shortfall())
 }
 
-func TestLeadershipLostWhileProposing(t *testing.T) {
+func TestAllocationLosesItsLeaderWhileProposing(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	h.node.onPropose = func(func() (any, error)) (any, error) {

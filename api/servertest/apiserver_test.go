@@ -20,8 +20,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/logtest"
 )
 
-// TestPodsOfKubernetes uses pod tokens of a real API server.
-func TestPodsOfKubernetes(t *testing.T) {
+// TestPodTokensOfARealAPIServer uses pod tokens of a real API server.
+func TestPodTokensOfARealAPIServer(t *testing.T) {
 	t.Parallel()
 	k := kubetest.Start(t)
 	config, err := kubernetes.Config(k.Kubeconfig, nil)

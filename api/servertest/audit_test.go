@@ -24,7 +24,6 @@ func (h *harness) audit(query string) wire.AuditPage {
 	return read[wire.AuditPage](h.T, w)
 }
 
-// TestAuditChainVerifiesFromAnswers verifies the hash chain with the answers alone.
 func TestAuditChainVerifiesFromAnswers(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
@@ -90,8 +89,7 @@ func TestAuditFilters(t *testing.T) {
 	}
 }
 
-// TestAuditRecordIsCommittedBeforeDisclosure checks when secrets are requested that the audit
-// record is committed.
+// The check runs at the moment when the handler asks for the secrets.
 func TestAuditRecordIsCommittedBeforeDisclosure(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
@@ -141,7 +139,7 @@ func TestRejectedChangesAreRecorded(t *testing.T) {
 	require.Equal(t, audit.Refused(string(fsm.StaleFence)), got[0].Outcome)
 }
 
-func TestNotesDoNotMakeANodeUnready(t *testing.T) {
+func TestReadinessNotesDoNotMakeANodeUnready(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t, func(c *api.Config) {
 		c.Operation.Notes = func() []node.Check { return []node.Check{{Name: "audit-file", Detail: "disk full"}} }

@@ -241,7 +241,7 @@ func (h *harness) callRoute(r httpserver.Route, namespace string, as requestOpti
 	return h.do("", r.Method, path, body, as)
 }
 
-func TestEveryRouteForEveryCaller(t *testing.T) {
+func TestAuthorizationOfEveryRouteAndCaller(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t, withPods(map[string]podtoken.Pod{
 		"web": {Namespace: "default", Name: "web", UID: "u1"},
@@ -350,7 +350,7 @@ func FuzzAuthorization(f *testing.F) {
 	})
 }
 
-func TestAssignmentsPublic(t *testing.T) {
+func TestAssignmentsCanBePublic(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t, func(c *api.Config) { c.Validators.AssignmentsPublic = true })
 	for _, path := range []string{"/assignments", "/allocations"} {

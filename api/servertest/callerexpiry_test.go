@@ -27,7 +27,7 @@ func (h *harness) adminCertificate(life time.Duration) func() *httptest.Response
 	return func() *httptest.ResponseRecorder { return h.do("", http.MethodGet, "/v1/cluster", "", as) }
 }
 
-func TestCertificateOfAnAdminIsAnnouncedUntilItIsReplaced(t *testing.T) {
+func TestAdminCertificateExpiryWarnsUntilReplaced(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		reports, _ := h.withReports(overview.Report{}, http.NotFound)

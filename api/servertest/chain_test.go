@@ -186,7 +186,7 @@ func TestOverviewShowsHowAttestationsAreConfirmed(t *testing.T) {
 	})
 }
 
-func TestVotesThatNoBeaconNodeHasJudgedAreBlamedOnTheMember(t *testing.T) {
+func TestUnconfirmedVotesAreBlamedOnTheMember(t *testing.T) {
 	t.Parallel()
 	const both = "attestation-refused attestation-unconfirmed"
 	for name, c := range map[string]struct {

@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 )
 
-func TestChainIsNotConfirmedForKeysAndAPoolAtOnce(t *testing.T) {
+func TestConfirmChainRefusesKeysAndAPoolAtOnce(t *testing.T) {
 	t.Parallel()
 	h := withSigner(t)
 	body := fmt.Sprintf(`{"pool":"default","pubkeys":[%q]}`, h.assignKeys("web", "u1", 1).Keys[0])

@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/api/overview"
 )
 
-func TestWrongClockIsNamedByItsMemberOrByAnother(t *testing.T) {
+func TestWrongClockRaisesAnItem(t *testing.T) {
 	t.Parallel()
 	for want, own := range map[string]overview.Report{
 		"clock of node-a .* by 2h":                {Failing: map[string]string{"clock": "differs by 2h"}},

@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 )
 
-func TestCloudWithMemoryInThousandthsWorksAndHasARemark(t *testing.T) {
+func TestCloudMemoryInMillibytesGetsARemark(t *testing.T) {
 	t.Parallel()
 	h := liveCloud(t)
 	require.Equal(t, http.StatusOK, h.changeCloud(`"defaultLimits":{"cpu":"500m","memory":"512m"}`))

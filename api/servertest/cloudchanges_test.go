@@ -31,7 +31,7 @@ func (h *harness) liveStatus() wire.LogicalCloudStatus {
 	return read[wire.LogicalCloudStatus](h.T, h.do(access.RoleViewer, http.MethodGet, cloudUnderTest+"/status", ""))
 }
 
-func TestStatusListsPendingChanges(t *testing.T) {
+func TestCloudStatusListsPendingChanges(t *testing.T) {
 	t.Parallel()
 	h := liveCloud(t)
 	require.Empty(t, h.liveStatus().PendingChanges)
@@ -60,7 +60,7 @@ func TestStatusListsPendingChanges(t *testing.T) {
 	require.Equal(t, http.StatusOK, get("jane"))
 }
 
-func TestStatusSaysThatANamespaceWasKept(t *testing.T) {
+func TestCloudStatusReportsAKeptNamespace(t *testing.T) {
 	t.Parallel()
 	h := liveCloud(t)
 	require.Equal(t, http.StatusNoContent, h.do(access.RoleOperator, http.MethodDelete,
@@ -75,7 +75,7 @@ func TestStatusSaysThatANamespaceWasKept(t *testing.T) {
 	require.Equal(t, "Ready", status.ReadyStatus)
 }
 
-func TestStatusIsNotReadyIfNobodyCanLogIn(t *testing.T) {
+func TestCloudIsNotReadyIfNobodyCanLogIn(t *testing.T) {
 	t.Parallel()
 	h := liveCloud(t)
 	for code, ready := range map[string]bool{
@@ -107,7 +107,7 @@ func TestLimitedCallersCannotLowerPodSecurity(t *testing.T) {
 	require.Equal(t, http.StatusOK, h.changeCloud(level("restricted"), limited))
 }
 
-func TestInvalidMembersAreRejected(t *testing.T) {
+func TestInvalidCloudMembersAreRejected(t *testing.T) {
 	t.Parallel()
 	h := liveCloud(t)
 	for _, fields := range []string{

@@ -119,7 +119,7 @@ func TestPageOfACloudIsOnlyForItsProject(t *testing.T) {
 	require.Contains(t, page("q"), "No such cloud")
 }
 
-func TestRequestWithoutKeepNamespaceLeavesIt(t *testing.T) {
+func TestKeepNamespaceStaysIfARequestOmitsIt(t *testing.T) {
 	t.Parallel()
 	h := liveCloud(t)
 	keepsAfter := func(fields string) bool {

@@ -49,7 +49,7 @@ func withSpec(metadata, spec string) string {
 }
 
 // Objects of every kind can be created, read, changed and deleted.
-func TestEveryKindOfObject(t *testing.T) {
+func TestCloudObjectsOfEveryKind(t *testing.T) {
 	t.Parallel()
 	for name, k := range jsonKinds {
 		t.Run(name, func(t *testing.T) {
@@ -97,7 +97,7 @@ func (h *harness) requireNone(path string) {
 }
 
 // Invalid bodies are rejected for every kind of object.
-func TestBodiesUnderV2(t *testing.T) {
+func TestCloudRequestBodiesUnderV2(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.withCloud()
@@ -195,7 +195,7 @@ func TestBodiesUnderV2(t *testing.T) {
 	require.Equal(t, before, h.node.View().Hash())
 }
 
-func TestNamesAtTheirLimits(t *testing.T) {
+func TestCloudNamesAtTheirLimits(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.withCloud()
@@ -212,7 +212,7 @@ func TestNamesAtTheirLimits(t *testing.T) {
 }
 
 // Errors in a spec name the field, in both spellings.
-func TestInvalidSpecsAreRejected(t *testing.T) {
+func TestInvalidCloudSpecsAreRejected(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.withCloud()
@@ -317,7 +317,7 @@ func TestInvalidSpecsAreRejected(t *testing.T) {
 	}
 }
 
-func TestOlderSpellingsAreAccepted(t *testing.T) {
+func TestCloudAPIAcceptsOlderSpellings(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.withCloud()
@@ -344,7 +344,7 @@ func TestOlderSpellingsAreAccepted(t *testing.T) {
 }
 
 // Objects below a missing object do not exist.
-func TestMissingParents(t *testing.T) {
+func TestCloudObjectsNeedTheirParents(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.withCloud()
@@ -373,7 +373,7 @@ func TestMissingParents(t *testing.T) {
 	h.requireNone("/v2/projects/p/logical-clouds/none/status")
 }
 
-func TestRepeatedCreation(t *testing.T) {
+func TestCloudObjectCreationIsIdempotent(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	const (
@@ -408,7 +408,7 @@ func TestRepeatedCreation(t *testing.T) {
 }
 
 // Refusals of the state machine have their own types of problems.
-func TestRefusalsUnderV2(t *testing.T) {
+func TestCloudRefusalsUnderV2(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.withCloud()
@@ -453,7 +453,7 @@ func TestRefusalsUnderV2(t *testing.T) {
 	h.requireNone(cloudUnderTest + "/cluster-references")
 }
 
-func TestListsAreArrays(t *testing.T) {
+func TestCloudListsAreArrays(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	for _, path := range []string{"/v2/projects", "/v2/cluster-providers"} {

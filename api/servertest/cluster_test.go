@@ -19,7 +19,7 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-func TestCluster(t *testing.T) {
+func TestClusterShowsItsMembers(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	c := read[wire.Cluster](t, h.get("/v1/cluster"))
@@ -97,7 +97,7 @@ func TestClusterShowsDepositSettings(t *testing.T) {
 
 // The failure tolerance does not count unreachable members, neither in the answer nor in the
 // metric.
-func TestFailureTolerance(t *testing.T) {
+func TestFailureToleranceIgnoresUnreachableMembers(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.node.status.Peers[2].Silent = true
@@ -147,7 +147,7 @@ func TestHeadAnswersLikeGet(t *testing.T) {
 		"one", "{permission}", "view",
 		"{quota}", "q", "{keyValuesName}", "kv", "{label}", "edge", "{controller}", "rsync", "{pool}", "default")
 	for _, r := range routes() {
-		// In tests of their own.
+		// These routes have tests of their own.
 		if r.Method != http.MethodGet || slices.Contains([]string{"/", "/v1/snapshot", "/debug/pprof"}, r.Path) ||
 			strings.HasPrefix(r.Path, "/v1/session/") || routeRights["GET "+r.Path].roles == "people" ||
 			r.Path == "/static/{file}" || r.Path == "/v1/stake-changes/{id}" ||
@@ -181,7 +181,7 @@ func TestReadinessHasTheDiskState(t *testing.T) {
 	}
 }
 
-func TestHealth(t *testing.T) {
+func TestHealthProbesReportLivenessAndReadiness(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	require.Equal(t, "ok\n", h.do("", http.MethodGet, "/livez", "").Body.String())
@@ -201,7 +201,7 @@ func TestHealth(t *testing.T) {
 	require.Equal(t, http.StatusOK, h.do("", http.MethodGet, "/livez", "").Code, "a node without a leader is alive")
 }
 
-func TestHomeAndDocument(t *testing.T) {
+func TestHomePageAndOpenAPIDocumentAreServed(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	w := h.do("", http.MethodGet, "/", "")
@@ -211,7 +211,7 @@ func TestHomeAndDocument(t *testing.T) {
 	require.Equal(t, string(api.Document), w.Body.String())
 }
 
-func TestMetrics(t *testing.T) {
+func TestMetricsShowTheNodeAndItsState(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	h.assignKeys("web-0", "uid-1", 2)

@@ -58,7 +58,7 @@ func (w *alarmWorld) attestsFrom(source uint64) bool {
 	return len(w.node.View().SigningHistory(simKey(movedKey)).GetAttestation().GetSigningRoot()) > 0
 }
 
-func TestKeysThatWaitForTheChainGetOneItemWhoseCommandEndsTheWait(t *testing.T) {
+func TestConfirmChainEndsTheItemOfWaitingKeys(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		w := newAlarmWorld(h)
@@ -116,7 +116,7 @@ func TestKeysThatWaitForTheChainGetOneItemWhoseCommandEndsTheWait(t *testing.T) 
 	})
 }
 
-func TestPodOnALaggingBeaconNodeRaisesNoItemAboutTheChain(t *testing.T) {
+func TestLaggingBeaconNodeRaisesNoChainItem(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		w := newAlarmWorld(h)
@@ -144,7 +144,7 @@ func codesOf(o wire.Overview) (codes []string) {
 	return codes
 }
 
-func TestConfirmingTheChainNeedsKeysAndABeaconNode(t *testing.T) {
+func TestConfirmChainNeedsKeysAndABeaconNode(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	h.node.RaiseFeatureLevel()
@@ -183,7 +183,7 @@ func TestAllocationNeedsNoWatermarkOnlyBeforeGenesis(t *testing.T) {
 	}
 }
 
-func TestEachPoolWithWaitingKeysHasItsOwnCommand(t *testing.T) {
+func TestConfirmChainIsAdvisedForEachPool(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		w := newAlarmWorld(h)

@@ -16,7 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
-func TestChangesForOnePodAreLimitedWhateverItsUIDs(t *testing.T) {
+func TestRateLimitOfAPodCoversAllItsUIDs(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t, withLeases)
@@ -54,7 +54,7 @@ func TestHeldRequestsOfOneCredentialAreLimited(t *testing.T) {
 	})
 }
 
-func TestAnswerOfAReadIsChargedToItsCredential(t *testing.T) {
+func TestRateLimitChargesTheSizeOfAnAnswer(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t)

@@ -42,7 +42,7 @@ func TestOverviewSaysWhenTheQuarantineOfImportedKeysEnds(t *testing.T) {
 	})
 }
 
-func TestItemAboutASlashableRequestIsDatedByThatRequest(t *testing.T) {
+func TestSlashableItemHasTheTimeOfItsRequest(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		now := time.Now().UTC()

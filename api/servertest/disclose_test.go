@@ -22,7 +22,7 @@ func newRecipient(t *testing.T, kem wire.RecipientKem) (hpke.PrivateKey, wire.Re
 	return private, recipient
 }
 
-func TestSecretsReachTheRecipient(t *testing.T) {
+func TestDisclosedSecretsReachTheRecipient(t *testing.T) {
 	t.Parallel()
 	for _, kem := range []wire.RecipientKem{wire.KEMX25519, wire.KEMMLKEM768X25519} {
 		t.Run(fmt.Sprint(kem), func(t *testing.T) {
@@ -103,7 +103,7 @@ func TestSealedNodeAllocatesNothingForARecipient(t *testing.T) {
 	require.Equal(t, http.StatusAccepted, h.allocate("web-0", "uid-1", 1, "").Code, "public parts need no key")
 }
 
-func TestSealedDuringAllocation(t *testing.T) {
+func TestAllocationOnANodeThatIsSealedMeanwhile(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	h.assignKeys("web-0", "uid-1", 1)

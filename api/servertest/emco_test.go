@@ -53,7 +53,7 @@ func (h *harness) script(lines string) {
 	}
 }
 
-func TestDefaultsOfContainers(t *testing.T) {
+func TestCloudDefaultsOfContainers(t *testing.T) {
 	t.Parallel()
 	cloud := func(more string) string {
 		return `CLOUDS/d {"metadata":{"name":"d"},"spec":{"namespace":"d",` +
@@ -82,7 +82,7 @@ func TestDefaultsOfContainers(t *testing.T) {
 		"remarks")
 }
 
-func TestObjectsOfEMCO(t *testing.T) {
+func TestEMCOObjectsAreServed(t *testing.T) {
 	t.Parallel()
 	h := withEMCOLevel(t)
 	register := func(kind string) int {
@@ -161,7 +161,7 @@ func TestAnyContentTypeNeedsBearerToken(t *testing.T) {
 	}
 }
 
-func TestCloudOfLevel0(t *testing.T) {
+func TestEMCOLevel0Cloud(t *testing.T) {
 	t.Parallel()
 	h := withEMCOLevel(t)
 	h.script(`
@@ -188,7 +188,7 @@ func TestCloudOfLevel0(t *testing.T) {
 		"/v2/projects/p/logical-clouds/a/tokens", token).Code)
 }
 
-func TestStop(t *testing.T) {
+func TestEMCOStopAction(t *testing.T) {
 	t.Parallel()
 	withEMCOLevel(t).script(`
 		409 POST CLOUDS/c/stop
@@ -207,7 +207,7 @@ func TestStop(t *testing.T) {
 		204 DELETE CLUSTERS/one`)
 }
 
-func TestStatusParameters(t *testing.T) {
+func TestEMCOStatusParameters(t *testing.T) {
 	t.Parallel()
 	h := withEMCOLevel(t)
 	require.NotContains(t, h.get(cloudUnderTest+"/status").Body.String(), "deployedStatus")
@@ -233,7 +233,7 @@ func TestStatusParameters(t *testing.T) {
 		200 GET CLOUDS/c/status?instance=2 => "deployedStatus":"Terminated"`)
 }
 
-func TestDeleteWaitsForTermination(t *testing.T) {
+func TestCloudDeletionWaitsForTermination(t *testing.T) {
 	t.Parallel()
 	for kind, want := range map[fsmpb.CertificateObservation_Kind]int{
 		fsmpb.CertificateObservation_KIND_REMOVED: http.StatusNoContent,

@@ -131,7 +131,7 @@ func TestEmptyListsThatMeanNoneAreAccepted(t *testing.T) {
 		`{"name":"a","role":"viewer","namespaces":["a"],"projects":[],"sha256":"`+hash+`"}`, http.StatusOK)
 }
 
-func TestEveryOptionalFieldHasADecisionAboutEmptyValues(t *testing.T) {
+func TestEmptyValueHasARuleForEveryOptionalField(t *testing.T) {
 	t.Parallel()
 	for route, item := range theContract().doc.Paths.Map() {
 		for _, operation := range item.Operations() {

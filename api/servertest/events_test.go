@@ -87,7 +87,7 @@ func (h *harness) recordAct(action, object string) {
 	h.node.Must(fsmpb.NewCommand(&fsmpb.RecordAct{Action: action, Object: object}))
 }
 
-func TestStreamOutlastsLeaderAndEndsWithItsToken(t *testing.T) {
+func TestEventStreamOutlastsLeaderButNotItsToken(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		token := h.state("reader", access.RoleViewer, time.Time{})
@@ -122,7 +122,7 @@ func TestStreamOutlastsLeaderAndEndsWithItsToken(t *testing.T) {
 	})
 }
 
-func TestStreamResumesOnNodeThatLags(t *testing.T) {
+func TestEventStreamResumesOnALaggingNode(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		ahead := seeded(h.T)

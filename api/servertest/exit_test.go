@@ -90,7 +90,7 @@ func (h *harness) exitRecords() (records []*fsmpb.Audit) {
 	return records
 }
 
-func TestExitValidator(t *testing.T) {
+func TestExitIsSignedAndAudited(t *testing.T) {
 	t.Parallel()
 	b := &fakeBeacon{validator: activeValidator()}
 	h, pubkey, path := withExits(t, b)
@@ -126,7 +126,7 @@ func TestExitValidator(t *testing.T) {
 	require.Len(t, b.submitted, 1)
 }
 
-func TestExitIsRefused(t *testing.T) {
+func TestInvalidExitIsRefused(t *testing.T) {
 	t.Parallel()
 	b := &fakeBeacon{}
 	h, pubkey, path := withExits(t, b)

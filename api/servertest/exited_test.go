@@ -18,7 +18,7 @@ func (h *harness) observeStatus(pubkey []byte, status string) {
 	h.node.Must(fsmpb.NewCommand(observed))
 }
 
-func TestSyncItemNamesItsKeyAndAsksOnlyForAMissingPod(t *testing.T) {
+func TestSyncCommitteeItemNamesItsKeyAndRemedy(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		w := newAlarmWorld(h)

@@ -70,7 +70,7 @@ func (h *harness) withReports(own overview.Report, others inProcess) (reports *o
 	}
 }
 
-func TestTokenOfAPodIsAnnouncedAndExtended(t *testing.T) {
+func TestPodTokenExpiryWarnsUntilExtended(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		token := h.tokenOfPod("v1")
@@ -123,7 +123,7 @@ func TestTokensOfPodsShareAnItem(t *testing.T) {
 	})
 }
 
-func TestOnlyLongLivedTokensInUseAreAnnounced(t *testing.T) {
+func TestTokenExpiryWarnsOnlyOfLongLivedTokensInUse(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		use := func(token string) { require.Equal(h, http.StatusOK, h.get("/v1/cluster", withBearer(token)).Code) }
@@ -148,7 +148,7 @@ func TestOnlyLongLivedTokensInUseAreAnnounced(t *testing.T) {
 	})
 }
 
-func TestTokenOfTheFileIsAnnounced(t *testing.T) {
+func TestTokenExpiryWarnsOfTheTokenFile(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		token, hash := access.NewToken()
@@ -167,7 +167,7 @@ func TestTokenOfTheFileIsAnnounced(t *testing.T) {
 	})
 }
 
-func TestMembersPassOnTheUsesOfTokens(t *testing.T) {
+func TestTokenUseIsReportedBetweenMembers(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		token := h.state("ci", access.RoleViewer, time.Now().Add(90*oneDay))
@@ -214,7 +214,7 @@ func TestUnservedKeysNameTheExpiredToken(t *testing.T) {
 	})
 }
 
-func TestCertificateOfAValidatorIsAnnounced(t *testing.T) {
+func TestValidatorCertificateExpiryWarns(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		as := withCertificate(&x509.Certificate{
@@ -239,7 +239,7 @@ func TestCertificateOfAValidatorIsAnnounced(t *testing.T) {
 	})
 }
 
-func TestInvalidExtensionsAreRefused(t *testing.T) {
+func TestInvalidTokenExtensionsAreRefused(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	ids := []string{idOfToken(h.state("ci", access.RoleViewer, time.Now().Add(time.Hour)))}

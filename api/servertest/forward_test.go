@@ -94,7 +94,7 @@ func TestLeaderAuthenticatesForwardedCallers(t *testing.T) {
 		header(wire.ForwardHeader, "true")).Code)
 }
 
-func TestOnlyTheDelegationCountsOnTheLeader(t *testing.T) {
+func TestLeaderTrustsOnlyTheDelegation(t *testing.T) {
 	t.Parallel()
 	f := newForwarder(t)
 	port := f.port

@@ -72,7 +72,7 @@ func TestStatusWithoutLeader(t *testing.T) {
 	requireProblem(t, h.get("/v1/overview", withBearer("kst_perhaps_new")), 503, problem.NoLeader, "")
 }
 
-func TestLeaderJudgesUnknownTokensWithinLimits(t *testing.T) {
+func TestLeaderChecksUnknownTokensWithinLimits(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		freshness := &fakeFreshness{current: true, leader: newHarness(h.T)}
@@ -90,7 +90,7 @@ func TestLeaderJudgesUnknownTokensWithinLimits(t *testing.T) {
 	})
 }
 
-func TestNodeThatIsElectedMeanwhileJudgesAgain(t *testing.T) {
+func TestNewLeaderChecksATokenAgain(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	token := h.state("ada", access.RoleAdmin, time.Time{})

@@ -53,7 +53,7 @@ func TestFundsAreShown(t *testing.T) {
 
 // With deposits off, a request that the pool cannot fill reserves nothing. Requests that need no
 // new key succeed.
-func TestPoolOnly(t *testing.T) {
+func TestPoolOnlyRequestReservesAllKeysOrNone(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	waits := h.allocate("web-1", "uid-1", 2, "")
@@ -71,7 +71,7 @@ func TestPoolOnly(t *testing.T) {
 	require.Equal(t, http.StatusOK, h.allocate("web-2", "uid-1", 2, "").Code, "from the pool")
 }
 
-func TestSparesAreShown(t *testing.T) {
+func TestSpareKeysAreShown(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	h.node.Must(fsmpb.NewCommand(&fsmpb.SetSpareKeys{Keys: 3}))

@@ -14,7 +14,7 @@ import (
 
 // The tests in cluster/test/clients try real generators. This one finds the known obstacles without
 // them.
-func TestDocumentSuitsGenerators(t *testing.T) {
+func TestOpenAPIDocumentSuitsGenerators(t *testing.T) {
 	t.Parallel()
 	require.Zero(t, bytes.Count(api.Document, []byte("<<:")), "YAML 1.2 has no merge keys")
 	doc := theContract().doc

@@ -39,7 +39,7 @@ func (h *harness) confirmOnlyKey(fields string) (after *fsmpb.Key) {
 	return after
 }
 
-func TestBeforeGenesisChosenKeysSkipTheCheckAndTheWait(t *testing.T) {
+func TestQuarantineCanBeSkippedBeforeGenesis(t *testing.T) {
 	t.Parallel()
 	imported := func(h *harness) { h.imports(foreignKeys(h.T, 1)...) }
 	adopted := func(h *harness) { h.node.AdoptKey(testSeed(), 4) }
@@ -78,7 +78,7 @@ func TestBeforeGenesisChosenKeysSkipTheCheckAndTheWait(t *testing.T) {
 	}
 }
 
-func TestCheckOnAChainWithoutBlocksAlsoNamesTheBeaconNode(t *testing.T) {
+func TestChainCheckWithoutBlocksNamesTheBeaconNode(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		h.checkingActivity(false)
@@ -107,7 +107,7 @@ func TestCheckOnAChainWithoutBlocksAlsoNamesTheBeaconNode(t *testing.T) {
 	})
 }
 
-func TestWaitAfterARestoreExplainsAChainWithoutBlocks(t *testing.T) {
+func TestRestoreWaitExplainsAChainWithoutBlocks(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		h.checkingActivity(false)
@@ -153,7 +153,7 @@ func TestPodsAreNotBlamedBeforeGenesis(t *testing.T) {
 	})
 }
 
-func TestResetIsOneItem(t *testing.T) {
+func TestChainResetRaisesOneItem(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		report := h.reportSetter()

@@ -15,7 +15,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestGenesisValidatorsNeedAttentionUntilTheyAreRetired(t *testing.T) {
+func TestGenesisValidatorsRaiseAnItemUntilRetired(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		keys := pubkeys(64, 1)
@@ -44,7 +44,7 @@ func TestSeedStatusSaysIfGenesisValidatorsAreUnseen(t *testing.T) {
 	require.True(t, status.DepositsUnseen)
 }
 
-func TestStatusSaysThatTheSearchNeedsAnExecutionClient(t *testing.T) {
+func TestSeedSearchReportsAMissingExecutionClient(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		report := h.reportSetter()

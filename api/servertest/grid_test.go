@@ -54,7 +54,7 @@ func newGridWorld(h *harness) *alarmWorld {
 	return w
 }
 
-func TestChainOverridesWhatWasSigned(t *testing.T) {
+func TestGridPrefersTheChainToSignatures(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		w := newGridWorld(h)
@@ -78,7 +78,7 @@ func TestChainOverridesWhatWasSigned(t *testing.T) {
 	})
 }
 
-func TestKeyHasItsOwnResultsOnTheChain(t *testing.T) {
+func TestGridShowsAKeysOwnResults(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		w := newGridWorld(h)
@@ -89,7 +89,7 @@ func TestKeyHasItsOwnResultsOnTheChain(t *testing.T) {
 	})
 }
 
-func TestPoolIsPausedIfAllItsPodsAre(t *testing.T) {
+func TestGridShowsAPoolAsPausedIfAllPodsAre(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		w := newGridWorld(h)
@@ -100,7 +100,7 @@ func TestPoolIsPausedIfAllItsPodsAre(t *testing.T) {
 	})
 }
 
-func TestLimitedCallerSeesNoRowOfOthers(t *testing.T) {
+func TestGridHidesForeignRowsFromLimitedCallers(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		w := newGridWorld(h)
@@ -121,7 +121,7 @@ func TestLimitedCallerSeesNoRowOfOthers(t *testing.T) {
 	})
 }
 
-func TestPodsWithKeystoresHaveOnlyTheChainsResults(t *testing.T) {
+func TestGridShowsOnlyChainResultsForKeystores(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		key := h.assignKeys("good", "u1", 2).Keys[0]

@@ -117,7 +117,7 @@ func TestHealthFollowsTheLifeOfAPod(t *testing.T) {
 	})
 }
 
-func TestKeyThatAttestsWorksInAPodThatMissesDuties(t *testing.T) {
+func TestHealthOfAKeyIsIndependentOfItsPod(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		h.withChainClock(noSummary)
@@ -134,7 +134,7 @@ func TestKeyThatAttestsWorksInAPodThatMissesDuties(t *testing.T) {
 	})
 }
 
-func TestWhatIsNotSeenIsNotWorking(t *testing.T) {
+func TestHealthIsNotWorkingWithoutEvidence(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		h.withChainClock(noSummary)
@@ -150,12 +150,12 @@ func TestWhatIsNotSeenIsNotWorking(t *testing.T) {
 			h.requireHealth(query, wire.HealthStateUnknown)
 		}
 		h.pause(`{"all":true}`)
-		// No pause stops a keystore.
+		// A pause cannot stop a pod that has keystores.
 		h.requireHealth("namespace=default&pod=files", wire.HealthStateUnknown)
 	})
 }
 
-func TestChainDecidesOnKeystoresAndOverridesSignatures(t *testing.T) {
+func TestHealthPrefersTheChainToSignatures(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		files := h.assignKeys("files", "u0", 1)
@@ -186,7 +186,7 @@ func TestChainDecidesOnKeystoresAndOverridesSignatures(t *testing.T) {
 	})
 }
 
-func TestHealthHasItemsThatHaveAStandIn(t *testing.T) {
+func TestHealthHasItemsThatStatusSummarizes(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		h.withChainClock(noSummary)
@@ -248,7 +248,7 @@ func TestHealthOfTwins(t *testing.T) {
 	})
 }
 
-func TestCallersWithLimitsLearnNoHealthOfOthers(t *testing.T) {
+func TestHealthOfOthersIsHiddenFromLimitedCallers(t *testing.T) {
 	t.Parallel()
 	h := withSigner(t)
 	key := "key=" + h.remoteKeys("web", "u1", 1).Keys[0]

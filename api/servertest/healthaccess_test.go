@@ -35,7 +35,7 @@ func TestUnknownKeyHasNoHealth(t *testing.T) {
 	require.Empty(t, seeded(t).health("key="+httpserver.Hex(simKey(0))))
 }
 
-func TestCallerWithLimitsDoesNotResetSinceWhenOtherPodsWork(t *testing.T) {
+func TestHealthStartIsNotResetByLimitedCallers(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		h.withChainClock(noSummary)
@@ -50,7 +50,7 @@ func TestCallerWithLimitsDoesNotResetSinceWhenOtherPodsWork(t *testing.T) {
 	})
 }
 
-func TestPodOfASharedPoolHasNoRowForACallerWithoutThePool(t *testing.T) {
+func TestHealthHidesPodsOfAnotherSharedPool(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		w, _, _ := newTwinWorld(h)
@@ -62,7 +62,7 @@ func TestPodOfASharedPoolHasNoRowForACallerWithoutThePool(t *testing.T) {
 	})
 }
 
-func TestCallerSeesThePresentEpochOfAKeyThatItsPodJustGot(t *testing.T) {
+func TestGridShowsTheCurrentEpochOfANewKey(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		h.withChainClock(noSummary)
@@ -74,7 +74,7 @@ func TestCallerSeesThePresentEpochOfAKeyThatItsPodJustGot(t *testing.T) {
 	})
 }
 
-func TestKeyWithoutAPodDoesNotBelongToTheEmptyNamespace(t *testing.T) {
+func TestHealthHidesFreeKeysFromTheEmptyNamespace(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		h.withChainClock(noSummary)
@@ -106,7 +106,7 @@ func TestKeyWithoutAPodDoesNotBelongToTheEmptyNamespace(t *testing.T) {
 	})
 }
 
-func TestOwnerOfAPoolIsWarnedOfKeystoresInAPodWhoseSuccessorServesAnother(t *testing.T) {
+func TestPoolOwnerIsWarnedOfAFormerPodsKeystores(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		w := newAlarmWorld(h)

@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 )
 
-func TestHealthAndGridSayWhenOnlySignaturesAreKnown(t *testing.T) {
+func TestHealthSaysWhenOnlySignaturesAreKnown(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		w := newGridWorld(h)
@@ -26,7 +26,7 @@ func TestHealthAndGridSayWhenOnlySignaturesAreKnown(t *testing.T) {
 	})
 }
 
-func TestHealthOfSharedKeysThatStopRaisesAnItemWithoutTheChain(t *testing.T) {
+func TestStoppedSharedKeysRaiseAnItemWithoutTheChain(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		w := newGridWorld(h)

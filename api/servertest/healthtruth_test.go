@@ -17,7 +17,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestKeyThatMissesIsNamedAndTheOthersWork(t *testing.T) {
+func TestHealthNamesOnlyTheKeyThatMissesDuties(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		w := newDayWorld(h, dayPod{"files", 30, false})
@@ -49,7 +49,7 @@ func TestPodCountsMoreDeadKeysThanTheSummaryLists(t *testing.T) {
 	})
 }
 
-func TestRestartChangesNoStartOfAFaultAndMarksWhatItForgot(t *testing.T) {
+func TestHealthKeepsAFaultsStartAcrossARestart(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		w := newDayWorld(h, dayPod{"files", 4, false}, dayPod{"good", 4, true})
@@ -72,7 +72,7 @@ func TestRestartChangesNoStartOfAFaultAndMarksWhatItForgot(t *testing.T) {
 	})
 }
 
-func TestLostDutiesComeBeforeAnOlderWarning(t *testing.T) {
+func TestHealthRanksLostDutiesBeforeOlderWarnings(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		w := newDayWorld(h, dayPod{"files", 4, false}, dayPod{"good", 4, true})
@@ -106,7 +106,7 @@ func TestLastSignedIsTheTimeOfTheSignatureOrAbsent(t *testing.T) {
 	})
 }
 
-func TestVerdictOfACallerWithLimitsFollowsHerPods(t *testing.T) {
+func TestVerdictOfALimitedCallerFollowsItsPods(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		w, first, second := newTwinWorld(h)
@@ -181,7 +181,7 @@ func TestReturningNodeJudgesNoPodUntilItHasCaughtUp(t *testing.T) {
 	}
 }
 
-func TestRestartedNodeWaitsForTheLeaderBeforeItReportsAnOutage(t *testing.T) {
+func TestRestartedNodeReportsNoOutagePrematurely(t *testing.T) {
 	t.Parallel()
 	for name, othersLack := range map[string]map[string]string{"a leader": nil, "no leader": {"leader": "x"}} {
 		t.Run(name, func(t *testing.T) {
@@ -210,7 +210,7 @@ func TestRestartedNodeWaitsForTheLeaderBeforeItReportsAnOutage(t *testing.T) {
 	}
 }
 
-func TestProblemThatAStartingNodeFindsHasNoStart(t *testing.T) {
+func TestHealthGivesNoStartForAFaultFoundAtStartup(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		h.withChainClock(noSummary)

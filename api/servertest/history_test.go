@@ -71,7 +71,7 @@ func (h *harness) exportHistory(force bool, keys ...string) *signinghistory.File
 	return f
 }
 
-func TestImportHistory(t *testing.T) {
+func TestSigningHistoryImportNeverLowersAWatermark(t *testing.T) {
 	t.Parallel()
 	h := withHistory(t)
 	a := h.assignKeys("web-0", "uid-1", 2)
@@ -94,7 +94,7 @@ func TestImportHistory(t *testing.T) {
 }
 
 // An epoch in the future would block the key until then, so two clocks have to agree with it.
-func TestImportHistoryChecksBothClocks(t *testing.T) {
+func TestSigningHistoryImportChecksBothClocks(t *testing.T) {
 	t.Parallel()
 	h := withHistory(t)
 	a := h.assignKeys("web-0", "uid-1", 1)
@@ -123,7 +123,7 @@ func TestImportHistoryChecksBothClocks(t *testing.T) {
 		http.StatusBadRequest, problem.InvalidField, "time")
 }
 
-func TestHistoryOfKeysWithTheRemoteSigner(t *testing.T) {
+func TestSigningHistoryOfRemoteKeys(t *testing.T) {
 	t.Parallel()
 	h := withHistory(t)
 	a := h.assignKeys("web-0", "uid-1", 1)
@@ -141,7 +141,7 @@ func TestHistoryOfKeysWithTheRemoteSigner(t *testing.T) {
 	require.Equal(t, uint64(40), h.node.View().SigningHistory(public[:]).GetAttestation().GetTarget())
 }
 
-func TestExportHistory(t *testing.T) {
+func TestSigningHistoryExportHasAWatermark(t *testing.T) {
 	t.Parallel()
 	h := withHistory(t)
 	a := h.assignKeys("web-0", "uid-1", 2)
@@ -160,7 +160,7 @@ func TestExportHistory(t *testing.T) {
 }
 
 // What the cluster alone signed is exported as it is.
-func TestExportedHistoryOfRemoteKeysIsExact(t *testing.T) {
+func TestSigningHistoryExportOfRemoteKeysIsExact(t *testing.T) {
 	t.Parallel()
 	h := withHistory(t)
 	pod := &fsmpb.Pod{Namespace: "default", Name: "remote-0", Uid: "uid-1"}
@@ -184,7 +184,7 @@ func TestExportedHistoryOfRemoteKeysIsExact(t *testing.T) {
 	require.Equal(t, &signinghistory.Attestation{Source: 8, Target: 10, Root: make([]byte, 32)}, got.Attestation)
 }
 
-func TestInvalidHistoriesAreRejected(t *testing.T) {
+func TestInvalidSigningHistoriesAreRejected(t *testing.T) {
 	t.Parallel()
 	h := withHistory(t)
 	a := h.assignKeys("web-0", "uid-1", 1)

@@ -22,7 +22,7 @@ import (
 
 type responseRecorder = httptest.ResponseRecorder
 
-// errRefused is an outcome without effect.
+// errRefused makes a proposal fail without changing the state.
 var errRefused = &fsm.Refusal{Code: fsm.Invalid, Detail: "refused by the test"}
 
 // newPost sends an arbitrary body.
@@ -177,7 +177,7 @@ func TestHeldRequestContinuesAfterWithdrawal(t *testing.T) {
 	})
 }
 
-func TestTooManyHeldRequests(t *testing.T) {
+func TestHeldRequestsAreLimited(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t, func(c *api.Config) { c.HTTP.MaxHeld = 1 })
@@ -190,7 +190,7 @@ func TestTooManyHeldRequests(t *testing.T) {
 }
 
 // All held requests share one watch of the leadership, which ends with the last.
-func TestManyHeldRequests(t *testing.T) {
+func TestHeldRequestsScale(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t)

@@ -162,7 +162,7 @@ func TestImportedKeyIsDisclosed(t *testing.T) {
 }
 
 // Exchanged ciphertexts must not cause the disclosure of wrong keys.
-func TestExchangedImportedKeyIsNotDisclosed(t *testing.T) {
+func TestSwappedImportedKeyIsNotDisclosed(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	keys := foreignKeys(t, 2)
@@ -186,7 +186,7 @@ func TestInvalidImportsAreRejected(t *testing.T) {
 	info := wire.ImportInfo("cluster-1")
 	good := plaintextOf(t, keys...)
 	swapped := slices.Clone(good)
-	// the public key of another
+	// The second record gets the public key of another secret.
 	copy(swapped[wire.ImportRecord:], plaintextOf(t, foreignKeys(t, 4)[3])[:48])
 	zero := slices.Clone(good)
 	order := slices.Clone(good)
@@ -227,7 +227,7 @@ func TestInvalidImportsAreRejected(t *testing.T) {
 	require.NotContains(t, h.log.String(), hex.EncodeToString(keys[0].Bytes()))
 }
 
-func TestLargestImport(t *testing.T) {
+func TestImportOfTheLargestSize(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	for _, result := range h.imports(foreignKeys(t, wire.MaxImport)...) {
@@ -257,7 +257,7 @@ func TestImportOfUnknownOutcome(t *testing.T) {
 	require.Equal(t, []wire.ImportResult{"known"}, h.imports(keys...), "repeating is safe")
 }
 
-func TestConfirmStopped(t *testing.T) {
+func TestConfirmStoppedEndsTheQuarantineOfImports(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t, func(c *api.Config) { c.Validators.RestAfterProof = time.Minute })
 	keys := foreignKeys(t, 2)

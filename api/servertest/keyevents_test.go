@@ -34,7 +34,7 @@ func (h *harness) reusedKey() string {
 	return former.Keys[0]
 }
 
-func TestKeyLeadsToItsPodsAndGaps(t *testing.T) {
+func TestKeyHistoryShowsItsPodsAndGaps(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	key := h.reusedKey()
@@ -65,7 +65,7 @@ func TestKeyLeadsToItsPodsAndGaps(t *testing.T) {
 	requireProblem(t, unknown, http.StatusNotFound, problem.NotFound, "")
 }
 
-func TestOnlyReadersOfAuditRecordsLearnFormerPods(t *testing.T) {
+func TestKeyHistoryShowsFormerPodsOnlyToAuditReaders(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	key := h.reusedKey()

@@ -18,7 +18,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 )
 
-func TestFileForKeystoresKeepsTheSourceOfAnotherChainUntilItIsConfirmed(t *testing.T) {
+func TestKeystoreWatermarkKeepsItsSourceUntilConfirmed(t *testing.T) {
 	t.Parallel()
 	const secondsPerEpoch = 12 * 32
 	genesis := time.Now().Add(-30 * secondsPerEpoch * time.Second)
@@ -57,7 +57,7 @@ func TestFileForKeystoresKeepsTheSourceOfAnotherChainUntilItIsConfirmed(t *testi
 	require.Zero(t, file().HighestJustifiedEpoch)
 }
 
-func TestAllocationWarnsOnlyIfMostBeaconNodesAreBelowTheRecord(t *testing.T) {
+func TestAllocationWarnsOfALowJustifiedEpoch(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		prevailing       uint64
@@ -113,7 +113,7 @@ func (w *alarmWorld) giveKeystoreToPod() {
 	}))
 }
 
-func TestHigherJustifiedEpochWarnsAgainstRestartsOfPodsWithKeystores(t *testing.T) {
+func TestHigherJustifiedEpochWarnsAgainstPodRestarts(t *testing.T) {
 	t.Parallel()
 	const code = "source-not-justified"
 	withFakeTime(t, func(h *harness) {

@@ -52,7 +52,7 @@ func loadKubeconfig(t *testing.T, w *responseRecorder) *clientcmdapi.Config {
 
 // Answers by state of the cloud: for the reference r1, for all references, and for r1 with the exec
 // plugin.
-func TestKubeconfigAnswers(t *testing.T) {
+func TestKubeconfigAnswerDependsOnTheCloudsState(t *testing.T) {
 	t.Parallel()
 	type want struct {
 		code int
@@ -258,7 +258,7 @@ func TestKubeconfigAnswers(t *testing.T) {
 	}
 }
 
-func TestReasonsForWaiting(t *testing.T) {
+func TestKubeconfigSaysWhyItWaits(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.withCloud()
@@ -331,7 +331,7 @@ func TestKubeconfigIsDisclosed(t *testing.T) {
 }
 
 // If certificate and key do not match, nothing is disclosed.
-func TestCertificateOfAnotherKey(t *testing.T) {
+func TestKubeconfigRejectsACertificateOfAnotherKey(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.withCloud()

@@ -32,7 +32,7 @@ func waitFor(t *testing.T, h *harness, do func(), options ...requestOption) (*re
 	return w, time.Since(start)
 }
 
-func TestHeldKubeconfig(t *testing.T) {
+func TestHeldKubeconfigRequestEndsOnAChange(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		do    func(h *harness)
@@ -143,7 +143,7 @@ func TestFormerLeaderGivesNoKubeconfig(t *testing.T) {
 }
 
 // Disclosures of the same kubeconfig are limited, because each is an audit record.
-func TestDisclosuresOfSameKubeconfigAreLimited(t *testing.T) {
+func TestKubeconfigDisclosuresAreLimited(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		h := newHarness(t)

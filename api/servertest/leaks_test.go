@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/node/textfile/texttest"
 )
 
-func TestNoRouteRepeatsASecretOfABrokenBody(t *testing.T) {
+func TestBrokenBodyLeaksNoSecretOnAnyRoute(t *testing.T) {
 	t.Parallel()
 	h := withHistory(t)
 	h.change(func(c *api.Config) {

@@ -30,7 +30,7 @@ func (h *harness) lease(pod, more string) *responseRecorder {
 	return h.do(access.RoleOperator, http.MethodPost, "/v1/allocations/default/"+pod+"/lease?"+more, "")
 }
 
-func TestLease(t *testing.T) {
+func TestLeaseBeginsRenewsAndExpires(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, withLeases)
 	a := h.assignKeys("web-0", "uid-1", 1)
@@ -103,7 +103,7 @@ func TestQuarantineOfDeletedPod(t *testing.T) {
 }
 
 // A pod that is being deleted on an unreachable node holds its keys, with the reason.
-func TestHolderOnUnreachableNode(t *testing.T) {
+func TestQuarantineOfAHolderOnAnUnreachableNode(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	a := h.assignKeys("web-0", "uid-1", 1)
@@ -132,7 +132,7 @@ func TestHolderOnUnreachableNode(t *testing.T) {
 	require.Zero(t, see("", "").Holder)
 }
 
-func TestWatermarks(t *testing.T) {
+func TestAllocationHasWatermarks(t *testing.T) {
 	t.Parallel()
 	genesis := time.Unix(0, 0) // like the clock of the tests
 	chain := &validators.Chain{

@@ -74,7 +74,7 @@ func TestPublicAssignmentsAreLimitedByAddress(t *testing.T) {
 
 // A flood of wrong tokens causes no commands, no token reviews and few log messages, and does not
 // affect callers with valid tokens, even from the same address.
-func TestManyWrongTokens(t *testing.T) {
+func TestRateLimitOfWrongTokens(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		pods := fakePods{"good": {Namespace: "default", Name: "web", UID: "u1"}}
@@ -114,7 +114,7 @@ func TestManyWrongTokens(t *testing.T) {
 
 // Forged pod tokens cost a review by Kubernetes, so they are limited by address. A pod that was
 // authenticated before is not affected.
-func TestManyForgedPodTokens(t *testing.T) {
+func TestRateLimitOfForgedPodTokens(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		h := newHarness(t, withPods(map[string]podtoken.Pod{
@@ -145,7 +145,7 @@ func TestManyForgedPodTokens(t *testing.T) {
 	})
 }
 
-func TestWrongTokensFromManyAddresses(t *testing.T) {
+func TestRateLimitOfWrongTokensFromManyAddresses(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		h := newHarness(t)

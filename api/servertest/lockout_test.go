@@ -48,7 +48,7 @@ func TestInvalidAddressIsNotTakenForALockout(t *testing.T) {
 	requireProblem(t, answer, http.StatusBadRequest, problem.InvalidField, "email")
 }
 
-func TestSuspensionCanBeRepeatedWhereANewOneWouldLockOutAllUsers(t *testing.T) {
+func TestSuspensionCanBeRepeatedDespiteALockout(t *testing.T) {
 	t.Parallel()
 	o := suspendingBob(t)
 	o.visitAs(withoutUserInfo("7"), "/")
@@ -57,7 +57,7 @@ func TestSuspensionCanBeRepeatedWhereANewOneWouldLockOutAllUsers(t *testing.T) {
 	require.Equal(t, http.StatusOK, o.requestSuspension("bob@example.org").Code)
 }
 
-func TestOnlyARecordedAddressShowsThatTheProviderGivesAddresses(t *testing.T) {
+func TestLockoutCheckTrustsOnlyARecordedAddress(t *testing.T) {
 	t.Parallel()
 	for name, status := range map[string]int{
 		"kim@example.org": http.StatusOK, "kim": http.StatusConflict,
@@ -68,7 +68,7 @@ func TestOnlyARecordedAddressShowsThatTheProviderGivesAddresses(t *testing.T) {
 }
 
 // Below that level, a suspension does not keep the subjects that let the others sign in.
-func TestAddressThatIsASubjectIsSuspendedOnlyFromTheHistoryLevel(t *testing.T) {
+func TestSuspensionOfASubjectAddressNeedsItsLevel(t *testing.T) {
 	t.Parallel()
 	const bob = "bob@example.org"
 	for level, status := range map[uint32]int{
@@ -79,7 +79,7 @@ func TestAddressThatIsASubjectIsSuspendedOnlyFromTheHistoryLevel(t *testing.T) {
 	}
 }
 
-func TestSuspendedSubjectDoesNotBarOthersWhereSubjectsAreAddresses(t *testing.T) {
+func TestSuspendedSubjectAddressBarsNoOthers(t *testing.T) {
 	t.Parallel()
 	o := suspendingBob(t, "bob@example.org")
 	o.suspend(`{"subject":"erin@example.org"}`)
@@ -87,7 +87,7 @@ func TestSuspendedSubjectDoesNotBarOthersWhereSubjectsAreAddresses(t *testing.T)
 	require.False(t, o.getsSession("erin@example.org"))
 }
 
-func TestFailureOfUserInfoLocksOutNoUserIfNoAddressWasRequested(t *testing.T) {
+func TestUserInfoFailureLocksNobodyOutWithoutEmail(t *testing.T) {
 	t.Parallel()
 	o := suspendingBob(t)
 	require.False(t, o.getsSession("7"))

@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/api/overview"
 )
 
-func TestRecoveryIsAdvisedOnlyIfLostDisksCostTheQuorum(t *testing.T) {
+func TestRecoveryIsAdvisedOnlyAfterQuorumLoss(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		h.node.status.Peers[1].ID = "b-00000001"

@@ -285,7 +285,7 @@ func TestHealthyDayOfMainnetHasNoWarning(t *testing.T) {
 	})
 }
 
-func TestOneLostAttestationAmongManySmallPodsIsNoWarning(t *testing.T) {
+func TestOneLostAttestationIsNoWarning(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		var pods []dayPod

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestMetricsNeedATokenBehindAProxyThatSendsForwarded(t *testing.T) {
+func TestMetricsNeedATokenBehindAProxy(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.remote = "127.0.0.1:5"

@@ -49,7 +49,7 @@ func TestAccessLog(t *testing.T) {
 	require.NotContains(t, h.log.String(), "0x12")
 }
 
-func TestRequestLevel(t *testing.T) {
+func TestRequestLogLevel(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, func(c *api.Config) { c.HTTP.RequestLevel = slog.LevelDebug })
 	h.post(bodyOfPod("web-0"), "", header("X-Request-Id", "r1"))
@@ -90,7 +90,7 @@ func TestSpanOfARequest(t *testing.T) {
 	require.Len(t, spans.Ended(), 2, "requests without a route are not traced")
 }
 
-func TestProfiles(t *testing.T) {
+func TestProfilesNeedAuthorization(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.remote = "127.0.0.1:1"

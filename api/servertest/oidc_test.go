@@ -224,7 +224,7 @@ func TestOIDCClaimsComeFromUserInfoOrAreNamedAsMissing(t *testing.T) {
 	require.Contains(t, o.log.String(), "another subject")
 }
 
-func TestWhichAddressesCount(t *testing.T) {
+func TestOIDCAcceptsOnlyVerifiedAddresses(t *testing.T) {
 	t.Parallel()
 	o := newOIDCTest(t)
 	const (
@@ -304,7 +304,7 @@ func TestFailedUserInfoIsNoEmptyAnswer(t *testing.T) {
 	require.Contains(t, o.form(o.visitAs(withoutAddress, "/")), "UserInfo failed")
 }
 
-func TestScopeEmailIsAddedOnlyWhereItWorks(t *testing.T) {
+func TestOIDCAddsTheEmailScopeOnlyWhereItWorks(t *testing.T) {
 	t.Parallel()
 	o := newOIDCTest(t)
 	asked := func(w *httptest.ResponseRecorder) url.Values {

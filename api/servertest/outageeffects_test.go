@@ -80,7 +80,7 @@ func TestOutageDoesNotExcuseAnEarlierFailure(t *testing.T) {
 	})
 }
 
-func TestPageBehindOneAddressOffersNoAddressOfANode(t *testing.T) {
+func TestPageBehindALoadBalancerOffersNoNodeAddress(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, func(c *api.Config) { c.HTTP.ForwardToLeader = true })
 	page := h.pageWords("/ui/overview")

@@ -29,7 +29,7 @@ func (h *harness) ofPool(pool string) requestOption {
 	return withBearer(token)
 }
 
-func TestRuleOfPodsNamesItsPools(t *testing.T) {
+func TestPodRuleNamesItsPools(t *testing.T) {
 	t.Parallel()
 	h := withPools(t)
 	h.change(func(c *api.Config) {
@@ -97,7 +97,7 @@ func TestOwnerCannotReserveAllOfferedIndexes(t *testing.T) {
 	require.Equal(t, http.StatusOK, offer("b", "1", h.ofPool("b")))
 }
 
-func TestEveryWayToAnExitCountsOnce(t *testing.T) {
+func TestExitLimitCountsEveryKindOfExitOnce(t *testing.T) {
 	t.Parallel()
 	h := withPools(t)
 	b := &fakeBeacon{validator: activeValidator()}

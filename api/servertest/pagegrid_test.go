@@ -29,7 +29,7 @@ func withChainClock(c *api.Config) {
 	c.Overview.Epoch = 384 * time.Second
 }
 
-func TestPageLeadsToEveryRowOfTheGridThatTheCallerSees(t *testing.T) {
+func TestPageLinksEveryVisibleGridRow(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, withChainClock)
 	all := []string{"mine/web"}
@@ -54,7 +54,7 @@ func TestPageLeadsToEveryRowOfTheGridThatTheCallerSees(t *testing.T) {
 	require.Empty(t, h.rowsOfGrid("/ui/pod?open=foreign/web-0", limited))
 }
 
-func TestPagesOfAKeyAndAPodBeginWithADeadValidator(t *testing.T) {
+func TestKeyAndPodPagesShowADeadValidatorFirst(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		allocation := h.remoteKeys("web", "uid-1", 1)

@@ -37,7 +37,7 @@ func (h *harness) activate(key string, index uint64) {
 	}))
 }
 
-func TestPageOfAKeyHasItsFactsAndThenItsTimeline(t *testing.T) {
+func TestKeyPageShowsFactsAndTimeline(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	key := h.reusedKey()
@@ -61,7 +61,7 @@ func TestPageOfAKeyHasItsFactsAndThenItsTimeline(t *testing.T) {
 	}
 }
 
-func TestPagesOfForeignKeysAndPodsLookLikeThoseOfUnknownOnes(t *testing.T) {
+func TestKeyAndPodPagesHideForeignObjects(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, func(c *api.Config) { c.Validators.AssignmentsPublic = true })
 	key := h.assignKeys("web", "uid-1", 1).Keys[0]
@@ -88,7 +88,7 @@ func TestPagesOfForeignKeysAndPodsLookLikeThoseOfUnknownOnes(t *testing.T) {
 	}
 }
 
-func TestPagesOfKeysAndPodsTreatTheirNameAsText(t *testing.T) {
+func TestKeyAndPodPagesEscapeNames(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	for _, target := range []string{
@@ -99,7 +99,7 @@ func TestPagesOfKeysAndPodsTreatTheirNameAsText(t *testing.T) {
 	require.NotContains(t, h.pageText("/ui/pod?open="+url.QueryEscape(`a/"><img src=x>`)), "<img")
 }
 
-func TestKeysAndPodsLeadToTheirPagesWhichHaveTheActions(t *testing.T) {
+func TestKeyAndPodPagesAreLinkedAndHaveActions(t *testing.T) {
 	t.Parallel()
 	h := withSigner(t)
 	key := h.remoteKeys("web", "uid-1", 1).Keys[0]
@@ -128,7 +128,7 @@ func TestKeysAndPodsLeadToTheirPagesWhichHaveTheActions(t *testing.T) {
 	}
 }
 
-func TestPageOfAPodListsEachKeyOnce(t *testing.T) {
+func TestPodPageListsEachKeyOnce(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	h.assignKeys("web-10", "uid-2", 1)
@@ -139,7 +139,7 @@ func TestPageOfAPodListsEachKeyOnce(t *testing.T) {
 	require.ElementsMatch(t, want, h.pageRows("key", "/ui/pod?open=default/web-1"))
 }
 
-func TestPageOfAPodHasItsItemAmongManySimilarOnes(t *testing.T) {
+func TestPodPageFindsItsItemAmongMany(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		var refusals []wire.SigningRefusals
@@ -160,7 +160,7 @@ func TestPageOfAPodHasItsItemAmongManySimilarOnes(t *testing.T) {
 	})
 }
 
-func TestFollowerAsksTheLeaderForAKeysDutiesButDoesNotHangWithIt(t *testing.T) {
+func TestKeyPageOnAFollowerSurvivesAHangingLeader(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		f := newForwarder(t)

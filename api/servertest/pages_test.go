@@ -32,7 +32,7 @@ func (h *harness) allocateIn(namespace, pod string, keys int64) {
 	require.Equal(h, http.StatusOK, h.post(ask, "").Code)
 }
 
-func TestAssignmentLines(t *testing.T) {
+func TestAssignmentsAsTextLines(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, func(c *api.Config) { c.Validators.Witness = validators.WitnessOperator })
 	require.Empty(t, h.get("/assignments").Body.String())
@@ -110,7 +110,7 @@ func manyPods(t *testing.T, pods, each int) *bytes.Buffer {
 	return &out
 }
 
-func TestHundredThousandKeys(t *testing.T) {
+func TestAssignmentsOfAHundredThousandKeys(t *testing.T) {
 	t.Parallel()
 	const (
 		pods = 100

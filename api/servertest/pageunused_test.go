@@ -25,7 +25,7 @@ func TestPageSaysOneLineOfUnusedValidators(t *testing.T) {
 		"/ui/overview", "/ui/clouds", "/ui/cluster", "/ui/activity", "/actions/restore", "/actions/transfer",
 	} {
 		page := strings.Replace(h.pageWords(target, admin), hint, "", 1)
-		// The item is not the page's text.
+		// The attention item may mention validators, so only the page's own text is checked.
 		page = regexp.MustCompile(`(?s)Critical:.*Confirm restore…`).ReplaceAllString(page, "")
 		require.NotRegexp(t, `(?i)validator|deposit|assignments|pool|dut(y|ies)|signer|signature|\bETH\b`, page, target)
 	}

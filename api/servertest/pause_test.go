@@ -73,7 +73,7 @@ func TestPauseIsRecordedShownAndLimited(t *testing.T) {
 	require.Len(t, h.requireAttention("signing-paused"), 1, "the pod stays paused")
 }
 
-func TestPauseDoesNotNameAFormerHolderInQuarantineWithProof(t *testing.T) {
+func TestPauseOmitsAFormerHolderWithProof(t *testing.T) {
 	t.Parallel()
 	h := withSigner(t, func(c *api.Config) { c.Validators.RestAfterProof = time.Hour })
 	key := h.assignKeys("files", "u2", 2).Keys[0]
@@ -86,7 +86,7 @@ func TestPauseDoesNotNameAFormerHolderInQuarantineWithProof(t *testing.T) {
 	require.Zero(t, read[wire.Pauses](t, h.pause(`{"all":true}`)).KeystoreKeys)
 }
 
-func TestNoPodGetsTheKeystoreOfAKeyThatRunsElsewhere(t *testing.T) {
+func TestKeyThatRunsElsewhereIsNotDisclosed(t *testing.T) {
 	t.Parallel()
 	h := withSigner(t, func(c *api.Config) { c.Validators.RestAfterProof = time.Minute })
 	a := h.remoteKeys("web", "u1", 1)
@@ -109,7 +109,7 @@ func TestNoPodGetsTheKeystoreOfAKeyThatRunsElsewhere(t *testing.T) {
 	require.NotZero(t, read[wire.Allocation](t, h.post(keystores, "")).Secrets)
 }
 
-func TestNoPodGetsKeystoresDuringAPause(t *testing.T) {
+func TestPauseWithholdsKeystores(t *testing.T) {
 	t.Parallel()
 	for _, level := range []uint32{fsm.PoolLevel, fsm.SafeguardLevel} {
 		h := withHistory(t)
@@ -146,7 +146,7 @@ func TestNoPodGetsKeystoresDuringAPause(t *testing.T) {
 	}
 }
 
-func TestPauseOfAPodByOneOwnerSparesTheNext(t *testing.T) {
+func TestPodPauseSparesTheNextOwner(t *testing.T) {
 	t.Parallel()
 	h := withPools(t)
 	a := h.remoteKeys("web", "u1", 1)
@@ -199,7 +199,7 @@ func TestCallerOfAPoolPausesOnlyThatPool(t *testing.T) {
 	require.Len(t, h.requireAttention("signing-paused", withBearer(token)), 1)
 }
 
-func TestConfirmedKeyWaitsForTheChainIfThereIsABeaconNode(t *testing.T) {
+func TestQuarantineWaitsForTheChainWithABeaconNode(t *testing.T) {
 	t.Parallel()
 	h := withSigner(t, func(c *api.Config) {
 		c.Validators.KeyDuties = func(uint64) (beacon.KeyDuties, bool) { return beacon.KeyDuties{}, false }
@@ -218,7 +218,7 @@ func TestConfirmedKeyWaitsForTheChainIfThereIsABeaconNode(t *testing.T) {
 	require.Equal(t, wire.KeyStateFree, h.key(secret).State)
 }
 
-func TestOverviewShowsDutiesOfTheChainOrElseOfTheSigner(t *testing.T) {
+func TestOverviewShowsChainDutiesOrElseSignatures(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		const epoch = 384 * time.Second

@@ -8,7 +8,7 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 )
 
-func TestPageOffersToPauseAKeyOnlyWhereThatHasAnEffect(t *testing.T) {
+func TestPageOffersAKeyPauseOnlyIfItHasAnEffect(t *testing.T) {
 	t.Parallel()
 	const button = "Pause key…"
 	h := withSigner(t)

@@ -180,7 +180,7 @@ func TestEveryRouteForPeopleWithTheRoleUser(t *testing.T) {
 	}
 }
 
-func TestCodeNeedsItsVerifierWithinAMinute(t *testing.T) {
+func TestSignInCodeNeedsItsVerifierWithinAMinute(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		browser := h.browserOf(person("alice", "user"))

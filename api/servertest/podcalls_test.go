@@ -60,7 +60,7 @@ func TestPodRequestsItsKeys(t *testing.T) {
 		http.StatusBadRequest, problem.InvalidField, "podUid")
 }
 
-func TestPodSeesItsOwnOnly(t *testing.T) {
+func TestPodSeesOnlyItsOwnKeys(t *testing.T) {
 	t.Parallel()
 	h := asPod(t)
 	mine := h.assignKeys("web", "uid-1", 2)

@@ -92,7 +92,7 @@ func TestDoubtfulBuildersGetAWarningAndANote(t *testing.T) {
 	}
 }
 
-func TestPoolWithAStoredListOfURLsCanBeChanged(t *testing.T) {
+func TestPoolWithStoredBuilderURLsCanBeChanged(t *testing.T) {
 	t.Parallel()
 	const list = "https://a.example,https://b.example"
 	h := withPools(t)

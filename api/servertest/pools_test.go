@@ -135,7 +135,7 @@ func TestOffersAreRepeatableAndCanBeRegistered(t *testing.T) {
 
 // Deposit data leaves the cluster only for keys that the log has, and a repeat offers no further
 // ones.
-func TestOfferOfALeaderThatDies(t *testing.T) {
+func TestOfferSurvivesALeaderFailure(t *testing.T) {
 	t.Parallel()
 	for _, logged := range []bool{false, true} {
 		h := withPools(t)
@@ -157,7 +157,7 @@ func TestOfferOfALeaderThatDies(t *testing.T) {
 	}
 }
 
-func TestCallerOfAPoolHasNothingOfOthers(t *testing.T) {
+func TestPoolCallerHasNoAccessToOtherPools(t *testing.T) {
 	t.Parallel()
 	h := withPools(t)
 	beacon := &fakeBeacon{validator: activeValidator()}

@@ -81,7 +81,7 @@ func TestCloudsThatAreTurnedOffRaiseNoItems(t *testing.T) {
 	})
 }
 
-func TestRestoreThatDiscardsTheOnlyKeysStillConcernsValidators(t *testing.T) {
+func TestRestoreThatDiscardsAllKeysNamesValidators(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	kek, _ := kekOf(t, h, "a")

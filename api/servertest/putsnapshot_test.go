@@ -46,7 +46,7 @@ func (h *harness) restore(file []byte, query string) *httptest.ResponseRecorder 
 		header("Content-Type", backup.MediaType))
 }
 
-func TestRestore(t *testing.T) {
+func TestRestoreReplacesTheState(t *testing.T) {
 	t.Parallel()
 	h, v, folder := restorable(t)
 	h.assignKeys("web", "u1", 2)
@@ -251,7 +251,7 @@ func (u *untouched) Read([]byte) (int, error) {
 	return 0, nil
 }
 
-func TestRestoreOfWhatAnotherClusterStored(t *testing.T) {
+func TestRestoreOfAnotherClustersStoredBackup(t *testing.T) {
 	t.Parallel()
 	h, v, _ := restorable(t)
 	h.assignKeys("web", "u1", 2)

@@ -49,7 +49,7 @@ func TestFollowerRedirectsToTheLeader(t *testing.T) {
 	require.Zero(t, h.node.proposals())
 }
 
-func TestWithoutLeader(t *testing.T) {
+func TestRedirectWithoutALeader(t *testing.T) {
 	t.Parallel()
 	for name, leader := range map[string][2]string{
 		"no leader":                     {"", ""},
@@ -80,7 +80,7 @@ func TestRedirectLeadsOnlyToTheLeader(t *testing.T) {
 	require.Equal(t, "https://b.example:7400/v1/keys?limit=2", w.Header().Get("Location"))
 }
 
-func TestStaleReads(t *testing.T) {
+func TestStaleReadsAreServedByFollowers(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	h.assignKeys("web-0", "u", 1)

@@ -29,7 +29,7 @@ func TestReleaseIsProofWithoutWitness(t *testing.T) {
 	require.Equal(t, int64(2), read[wire.KeyPage](t, h.get("/v1/keys")).Counts["free"])
 }
 
-func TestProofByWitness(t *testing.T) {
+func TestProofOfTerminationDependsOnTheWitness(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		witness, more string

@@ -40,7 +40,7 @@ func (h *harness) remoteKeys(pod, uid string, keys int64) wire.Allocation {
 	return read[wire.Allocation](h.T, w)
 }
 
-func TestKeysForTheRemoteSigner(t *testing.T) {
+func TestRemoteSignerAllocation(t *testing.T) {
 	t.Parallel()
 	h := withSigner(t)
 	a := h.remoteKeys("web-0", "uid-1", 2)
@@ -191,7 +191,7 @@ func TestUIDOfAnotherVisiblePodIsRefused(t *testing.T) {
 		h.post(second, "", h.limitedToken(access.RoleOperator, []string{"team"}, nil)).Code)
 }
 
-func TestTokenOfOnePodManagesItsAllocationOnly(t *testing.T) {
+func TestPodTokenManagesOnlyItsAllocation(t *testing.T) {
 	t.Parallel()
 	h := withSigner(t)
 	other := h.remoteKeys("web-1", "uid-1", 1)
@@ -223,7 +223,7 @@ func TestTokenOfOnePodManagesItsAllocationOnly(t *testing.T) {
 	}
 }
 
-func TestRequestSaysUntilWhenItWaitsForKeysInQuarantine(t *testing.T) {
+func TestRequestSaysWhenItsKeysLeaveQuarantine(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		a := h.assignKeys("web-0", "uid-0", 2)

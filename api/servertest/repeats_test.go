@@ -14,7 +14,7 @@ import (
 
 // Disclosures of the same keys are limited, because each is an audit record. Others are not
 // affected.
-func TestDisclosuresOfSameKeysAreLimited(t *testing.T) {
+func TestKeyDisclosuresAreLimited(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t)

@@ -15,7 +15,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestRestoreNamesWhatWasTakenBack(t *testing.T) {
+func TestRestoreNamesItsDisputes(t *testing.T) {
 	t.Parallel()
 	h, v, _ := restorable(t)
 	h.node.RaiseFeatureLevel()

@@ -65,7 +65,7 @@ func TestHeldPaymentsAreShownBeforeTheyResume(t *testing.T) {
 	require.False(t, h.node.View().PaymentsHeld())
 }
 
-func TestSecondConfirmationClaimsNoHold(t *testing.T) {
+func TestSecondRestoreConfirmationCannotAddAHold(t *testing.T) {
 	t.Parallel()
 	for first, status := range map[string]int{
 		confirmWithHold: http.StatusNoContent,
@@ -79,7 +79,7 @@ func TestSecondConfirmationClaimsNoHold(t *testing.T) {
 	}
 }
 
-func TestHoldIsRefusedBelowItsFeatureLevel(t *testing.T) {
+func TestHeldPaymentsNeedTheirFeatureLevel(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.GateLevel}))

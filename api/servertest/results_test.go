@@ -19,7 +19,7 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-func TestWritesThatDoNotCommitAreOneItem(t *testing.T) {
+func TestStalledWritesRaiseOneItem(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		h.node.status.ElectedID = "node-a"
@@ -44,7 +44,8 @@ func TestWritesThatDoNotCommitAreOneItem(t *testing.T) {
 		exchange()
 		require.Contains(h, h.requireAttention("writes-stalled")[0].Text, own[node.CommitsCheck])
 
-		// A leader of version 0.6.0 reports nothing, and a follower that has all its commits does.
+		// A leader of version 0.6.0 does not report stalled writes. A follower that has applied all
+		// its commits reports them instead.
 		clear(own)
 		answers["c:7500"] = overview.Report{ID: "node-c", Applied: newest, Failing: overdue}
 		exchange()
@@ -68,7 +69,7 @@ func TestMemberOfAnotherNetworkIsNamed(t *testing.T) {
 	})
 }
 
-func TestLeaderOfAnotherNetworkAllocatesNothingUntilAnAdminCorrectsIt(t *testing.T) {
+func TestLeaderOfAnotherNetworkAllocatesNothing(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, func(c *api.Config) { c.HTTP.WrongNetwork = func() error { return node.ErrWrongNetwork } })
 	h.node.RaiseFeatureLevel()

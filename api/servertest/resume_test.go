@@ -60,7 +60,7 @@ func TestResumeDeposits(t *testing.T) {
 	require.Contains(t, audited, "deposits.resume by the-operator")
 }
 
-func TestResumeEndsNoUnseenKindOfStop(t *testing.T) {
+func TestResumeDepositsEndsOnlyStopsThatWereSeen(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))

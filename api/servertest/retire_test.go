@@ -139,7 +139,7 @@ func TestValidatorStatusIsShownWithTheKey(t *testing.T) {
 	require.Equal(t, k, single)
 }
 
-func TestKeyIsNotCalledWithdrawnWhileItsValidatorHoldsTheStake(t *testing.T) {
+func TestKeyIsNotWithdrawnWhileItHoldsStake(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	key := h.assignKeys("web-0", "uid-1", 1).Keys[0]

@@ -64,7 +64,7 @@ func TestRetiredKeyNamesThePodWithItsKeystore(t *testing.T) {
 	require.Contains(t, found.Text, "default/web-0")
 }
 
-func TestOnlyItsOwnerConfirmsTheStopOfAFormerHolder(t *testing.T) {
+func TestFormerHolderIsConfirmedOnlyByItsOwner(t *testing.T) {
 	t.Parallel()
 	h, secret := withKeystoreInPod(t)
 	h.retireByForce(secret)
@@ -114,7 +114,7 @@ func TestKeyReturnsToItsFormerPool(t *testing.T) {
 	require.Empty(t, h.key(secret).Pool)
 }
 
-func TestChangeOfAPoolNamesThePodsThatItWouldRefuse(t *testing.T) {
+func TestPoolChangeNamesThePodsThatItWouldRefuse(t *testing.T) {
 	t.Parallel()
 	h, _ := withKeystoreInPod(t)
 	h.post(wire.AllocationRequest{Namespace: "default", Pod: "waiting", PodUID: "w", Keys: 1, Pool: "a"}, "")

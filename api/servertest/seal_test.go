@@ -86,7 +86,7 @@ func TestSealStatus(t *testing.T) {
 	require.Equal(t, "the file is gone", s.Reason)
 }
 
-func TestSealChanges(t *testing.T) {
+func TestKEKIsAddedRemovedAndDataKeyRotated(t *testing.T) {
 	t.Parallel()
 	h, ids := newKeyringHarness(t)
 	admin := func(method, target, body string) (status int, kind string) {
@@ -160,7 +160,7 @@ func TestSealChangesOnASealedNode(t *testing.T) {
 	require.Contains(t, found.Keys[0].Detail, "does not open the keyring")
 }
 
-func TestVerifySeal(t *testing.T) {
+func TestSealVerifyChecksAKEK(t *testing.T) {
 	t.Parallel()
 	h, ids := newKeyringHarness(t)
 	found := read[wire.SealVerification](t, h.do(access.RoleOperator, http.MethodPost, "/v1/seal/verify", ""))

@@ -86,7 +86,7 @@ func TestSealedNodeRejectsSeed(t *testing.T) {
 }
 
 // After a change of the leader, the client reads the recipient again.
-func TestEveryServerHasItsOwnRecipient(t *testing.T) {
+func TestRecipientKeyDiffersOnEveryServer(t *testing.T) {
 	t.Parallel()
 	a := newHarness(t)
 	b := newHarness(t)

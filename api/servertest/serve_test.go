@@ -56,7 +56,7 @@ func status(t *testing.T, client *http.Client, url, token string) int {
 	return w.StatusCode
 }
 
-func TestServeDrains(t *testing.T) {
+func TestShutdownDrainsRequests(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	address, end := startServer(t, h, nil)

@@ -161,7 +161,7 @@ func TestFollowerForwardsSessions(t *testing.T) {
 	leader.node.becomeFollower("node-c", "https://c.example:7400")
 	requireProblem(t, create("c", session), 503, problem.NoLeader, "")
 	for _, port = range []http.HandlerFunc{http.NotFound, newHarness(t).server.ServeForwarded} {
-		// an older version, another key
+		// The leader either runs an older version, or has another key.
 		require.Contains(t, requireProblem(t, create("c", session), 503, problem.NoLeader, "").Detail,
 			"rejected the forwarded request")
 	}

@@ -43,7 +43,7 @@ func TestPersonCanChooseAnotherAccount(t *testing.T) {
 	require.Empty(t, promptAfter(linkOf(t, refusal, "Continue with company account")))
 }
 
-func TestRefusalNamesTheAccountAndReachesTheTerminal(t *testing.T) {
+func TestSignInRefusalNamesTheAccountInTheTerminal(t *testing.T) {
 	t.Parallel()
 	o := newOIDCTest(t)
 	o.change(func(c *api.Config) { c.OIDC.Contact = "the desk" })
@@ -80,7 +80,7 @@ func TestSignInPageOffersTheProviderFirst(t *testing.T) {
 	require.Regexp(t, `(?s)<details open>.*role="alert"`, wrong.Body.String())
 }
 
-func TestHerPageShowsStateRolesAndContexts(t *testing.T) {
+func TestPersonalPageShowsStateRolesAndContexts(t *testing.T) {
 	t.Parallel()
 	h := cloudWithPeople(t)
 	alice := h.browserOf(person("alice", "user"))
@@ -126,7 +126,7 @@ func TestListOfCloudsStaysShortAndFindsAPerson(t *testing.T) {
 		"zoe@", "her project is another")
 }
 
-func TestPagesKnowTeams(t *testing.T) {
+func TestPagesShowTeams(t *testing.T) {
 	t.Parallel()
 	h, _ := cloudWithTeam(t)
 	require.Contains(t, h.pageText("/ui/clouds"), ">jane, web (group team-web), bob<")
@@ -157,7 +157,7 @@ func TestPagesShowWhoIsSuspended(t *testing.T) {
 	require.Contains(t, h.pageText("/ui/clouds?q=ID-bob"), "Subject id-bob")
 }
 
-func TestSuspendedPersonLearnsWhyAndCanLeave(t *testing.T) {
+func TestSuspendedPersonLearnsWhyAndCanSignOut(t *testing.T) {
 	t.Parallel()
 	o := newOIDCTest(t)
 	o.node.RaiseFeatureLevel()

@@ -80,7 +80,7 @@ func (h *harness) requireOnRecord(action, object string) {
 	require.Fail(h, "no record")
 }
 
-func TestSnapshot(t *testing.T) {
+func TestSnapshotIsDownloadedAsABackup(t *testing.T) {
 	t.Parallel()
 	h, v := newEncryptingHarness(t)
 	h.assignKeys("web", "u1", 3)
@@ -169,7 +169,7 @@ func (b *brokenWriter) Write(p []byte) (int, error) {
 }
 
 // An aborted backup is incomplete and frees its slot.
-func TestIncompleteSnapshot(t *testing.T) {
+func TestAbortedSnapshotFreesItsSlot(t *testing.T) {
 	t.Parallel()
 	h, v := newEncryptingHarness(t)
 	h.assignKeys("web", "u1", 100)

@@ -65,7 +65,7 @@ func requireConforms(t *testing.T, r *http.Request, w *httptest.ResponseRecorder
 	require.NoError(t, err, "%s %s answered %d against openapi.yaml: %s", r.Method, r.URL, w.Code, w.Body)
 }
 
-func TestRoutesMatchDocument(t *testing.T) {
+func TestRoutesMatchTheOpenAPIDocument(t *testing.T) {
 	t.Parallel()
 	type row struct {
 		path, method string
@@ -108,7 +108,7 @@ func TestRoutesMatchDocument(t *testing.T) {
 	require.ElementsMatch(t, want, have)
 }
 
-func TestDocumentNamesEveryProblem(t *testing.T) {
+func TestOpenAPIDocumentNamesEveryProblem(t *testing.T) {
 	t.Parallel()
 	text := *theContract().doc.Components.Responses["Problem"].Value.Description
 	for _, k := range problem.All {
@@ -117,7 +117,7 @@ func TestDocumentNamesEveryProblem(t *testing.T) {
 }
 
 // The check finds errors: this answer lacks a required field.
-func TestValidationFindsWrongAnswers(t *testing.T) {
+func TestOpenAPIValidationFindsWrongAnswers(t *testing.T) {
 	t.Parallel()
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/v1/cluster", http.NoBody)
 	route, params, err := theContract().router.FindRoute(r)

@@ -48,7 +48,7 @@ func (h *harness) refusesStake(op wire.StakeOperation, reason string) {
 	}
 }
 
-func TestMoneyGoesOnlyToKeysInUseAndTheirOwners(t *testing.T) {
+func TestTopUpGoesOnlyToKeysInUseAndTheirOwners(t *testing.T) {
 	t.Parallel()
 	b := &fakeBeacon{validator: activeValidator()}
 	h, own, _ := withExits(t, b)
@@ -80,7 +80,7 @@ func TestMoneyGoesOnlyToKeysInUseAndTheirOwners(t *testing.T) {
 	h.refusesStake(topUp, "retired (foreign)")
 }
 
-func TestRequestsThatTheBeaconChainIgnoresAreRefused(t *testing.T) {
+func TestStakeChangesThatTheChainIgnoresAreRefused(t *testing.T) {
 	t.Parallel()
 	b := &fakeBeacon{validator: activeValidator()}
 	h, own, path := withExits(t, b)
@@ -111,7 +111,7 @@ func TestRequestsThatTheBeaconChainIgnoresAreRefused(t *testing.T) {
 	require.EqualValues(t, 300, h.node.View().StakeChange("x").GetEarlier().GetLastEpoch())
 }
 
-func TestIgnoredRequestFailsAndNeedsAttention(t *testing.T) {
+func TestIgnoredStakeChangeFailsAndRaisesAnItem(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, ignoreRequest)
 }

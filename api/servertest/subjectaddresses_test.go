@@ -36,7 +36,7 @@ func suspendingBob(t *testing.T, subjects ...string) *oidcTest {
 	return o
 }
 
-func TestSuspendedAddressThatIsASubjectBarsOnlyItsOwner(t *testing.T) {
+func TestSuspendedSubjectAddressBarsOnlyItsOwner(t *testing.T) {
 	t.Parallel()
 	o := suspendingBob(t, "Bob@example.org")
 	require.False(t, o.getsSession("7"), "this subject says nothing about an address")
@@ -55,7 +55,7 @@ func TestSuspendedAddressThatIsASubjectBarsOnlyItsOwner(t *testing.T) {
 	require.False(t, o.getsSession("alice@example.org"), "the provider has addresses, so hers can be another")
 }
 
-func TestMembersTellEachOtherWhetherSubjectsAreEnough(t *testing.T) {
+func TestMembersShareWhetherSubjectsAreAddresses(t *testing.T) {
 	t.Parallel()
 	o := newOIDCTest(t)
 	o.oneNode = true
@@ -76,7 +76,7 @@ func TestMembersTellEachOtherWhetherSubjectsAreEnough(t *testing.T) {
 	require.True(t, reporter.ownReport().Uses.Addresses.MayDiffer(), "a failure of UserInfo can hide an address")
 }
 
-func TestSubjectThatOnlyLooksLikeAnAddressEvadesNoSuspension(t *testing.T) {
+func TestSuspensionIsNotEvadedByALookalikeSubject(t *testing.T) {
 	t.Parallel()
 	const login = "b123@example.org"
 	for _, found := range [][]string{nil, {login}, {"bob@example.org", login}} {
@@ -84,7 +84,7 @@ func TestSubjectThatOnlyLooksLikeAnAddressEvadesNoSuspension(t *testing.T) {
 	}
 }
 
-func TestAddressIsSuspendedOnlyIfItIsAKnownSubjectWhereUserInfoNeverWorks(t *testing.T) {
+func TestSuspensionWithoutUserInfoNeedsAKnownSubject(t *testing.T) {
 	t.Parallel()
 	h, _ := cloudWithTeam(t)
 	bob := member("bob", "team-web")

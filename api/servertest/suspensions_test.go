@@ -22,7 +22,7 @@ func (h *harness) liftSuspension(body string) wire.Suspension {
 	return read[wire.Suspension](h.T, h.do(access.RoleAdmin, http.MethodPost, "/v1/suspensions/lift", body))
 }
 
-func TestSuspensionPermanentlyEndsSessionsUnderAFormerAddress(t *testing.T) {
+func TestSuspensionEndsSessionsOfAFormerAddress(t *testing.T) {
 	t.Parallel()
 	h, _ := cloudWithTeam(t)
 	nina := member("nina", "team-web")
@@ -126,7 +126,7 @@ func TestSuspendedAddressMatchesAnEqualSubject(t *testing.T) {
 	require.Equal(t, http.StatusForbidden, h.get("/v1/session", session).Code)
 }
 
-func TestSuspensionNamesHerTokensAndDownloads(t *testing.T) {
+func TestSuspensionNamesTokensAndDownloads(t *testing.T) {
 	t.Parallel()
 	h, _ := cloudWithTeam(t)
 	h.kubeconfig(ofR1, h.browserOf(person("Kim", "admin")))

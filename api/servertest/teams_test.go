@@ -83,7 +83,7 @@ func (h *harness) disclosures() (n int) {
 	return n
 }
 
-func TestMemberGetsHerOwnTokenAndOneRecordForEachSession(t *testing.T) {
+func TestTeamMemberGetsOwnTokenAndAuditRecord(t *testing.T) {
 	t.Parallel()
 	h, _ := cloudWithTeam(t)
 	browser := h.browserOf(member("nina", "other", "team-web"))
@@ -142,7 +142,7 @@ func TestCloudsCannotOverflowASession(t *testing.T) {
 	require.Equal(t, http.StatusOK, h.kubeconfig(ofR1, withBearer(h.commandLineOf(h.browserOf(nina)))).Code)
 }
 
-func TestNoSessionOfASuspendedPersonIsServed(t *testing.T) {
+func TestSuspensionEndsEverySession(t *testing.T) {
 	t.Parallel()
 	h, clusters := cloudWithTeam(t)
 	unverified := access.User{Subject: "id-2", UnverifiedEmail: "Kim@example.org", Groups: []string{"user", "team-web"}}
@@ -207,7 +207,7 @@ func TestTokenIsWithheldIfThePersonIsSuspendedMeanwhile(t *testing.T) {
 	require.NotContains(t, w.Body.String(), "token-of")
 }
 
-func TestEntriesOfTheRolesFileCombineOnlyIfTheFirstAsks(t *testing.T) {
+func TestRolesFileEntriesCombineOnlyOnRequest(t *testing.T) {
 	t.Parallel()
 	users, err := access.OpenUserRoles(texttest.File(t, `{"users":[
 		{"group":"plain","role":"operator","projects":["plain"]},
@@ -232,7 +232,7 @@ func TestEntriesOfTheRolesFileCombineOnlyIfTheFirstAsks(t *testing.T) {
 	}
 }
 
-func TestNameOfAUserStaysTextInAShell(t *testing.T) {
+func TestUserNameIsQuotedForTheShell(t *testing.T) {
 	t.Parallel()
 	h, _ := cloudWithTeam(t)
 	const named = `"users":["$(it's)"],"identities":{"$(it's)":`

@@ -132,8 +132,8 @@ func TestTokensExpireByTheClock(t *testing.T) {
 	})
 }
 
-// What callers limited to a namespace can read.
-func TestLimitedCallersSeeTheirOwn(t *testing.T) {
+// The caller is limited to one namespace.
+func TestLimitedCallersSeeOnlyTheirOwn(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	ours := h.assignKeys("web", "u1", 2)

@@ -18,7 +18,7 @@ func answersAs(reports map[string]overview.Report) inProcess {
 	return func(w http.ResponseWriter, r *http.Request) { _ = json.NewEncoder(w).Encode(reports[r.Host]) }
 }
 
-func TestBrokenLinkLowersEveryToleranceAndBecomesAnItem(t *testing.T) {
+func TestBrokenLinkLowersFailureToleranceWithAnItem(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		_, exchange := h.withReports(overview.Report{},

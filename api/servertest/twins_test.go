@@ -26,7 +26,7 @@ func withTwins(t *testing.T, name string, test func(w *twinWorld, first, second 
 	})
 }
 
-func TestEachFaultNamesItsPodUntilItIsRepaired(t *testing.T) {
+func TestTwinFaultNamesItsPodUntilRepaired(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		defects     defects

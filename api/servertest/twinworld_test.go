@@ -32,8 +32,8 @@ type twinWorld struct {
 	undoBlock  func()
 }
 
-// network says what happens to everybody. On a bad day, three of four blocks are lost, and the
-// fourth is late.
+// network has the faults that affect all pods alike. On a bad day, three of four blocks are lost,
+// and the fourth is late.
 type network struct{ lateBlock, reorg, badDay bool }
 
 // twin is a proxy with its validator client.

@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/api/overview"
 )
 
-func TestMemberIsUndialableOnlyWhileItsOwnRequestsArrive(t *testing.T) {
+func TestMemberIsUndialableOnlyIfItsRequestsArrive(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		reports, exchange := h.withReports(overview.Report{}, func(w http.ResponseWriter, r *http.Request) {
@@ -36,7 +36,7 @@ func TestMemberIsUndialableOnlyWhileItsOwnRequestsArrive(t *testing.T) {
 	})
 }
 
-func TestNodeLearnsOfItsOneWayLinksAndOfSlowDisksFromReports(t *testing.T) {
+func TestNodeLearnsOfOneWayLinksAndSlowDisks(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		answers := map[string]overview.Report{

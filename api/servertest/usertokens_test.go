@@ -103,7 +103,7 @@ func TestUserTokensEndWithTheirUser(t *testing.T) {
 	require.True(t, exists(elsewhere))
 }
 
-func TestUserTokensThatAreRejected(t *testing.T) {
+func TestInvalidUserTokensAreRejected(t *testing.T) {
 	t.Parallel()
 	body := func(fields string) string {
 		return `{"name":"u","sha256":"` + strings.Repeat("ab", 32) + `",` + fields + `}`

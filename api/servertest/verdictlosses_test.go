@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-func TestCellsShowSinceWhenOneKeyIsDead(t *testing.T) {
+func TestGridShowsSinceWhenAKeyIsDead(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		w := newDayWorld(h, dayPod{"files", 6, false}, dayPod{"remote", 6, true})

@@ -89,7 +89,7 @@ func TestExpiredTokenIsNamed(t *testing.T) {
 	require.Equal(t, "expired-token", h.signer.failed[0].Reason)
 }
 
-func TestGreetingHasATokenVerifiedAndTellsNothing(t *testing.T) {
+func TestGreetingVerifiesATokenAndRevealsNothing(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	const greeting = "/upcheck?" + wire.SignerGreeting
@@ -121,7 +121,7 @@ func TestPodsWithOneUIDAreToldApart(t *testing.T) {
 	require.Equal(t, http.StatusNotFound, h.do(http.MethodPost, signPath, syncMessage, as("ns/p/1", limited)).Code)
 }
 
-func TestTokenOfOnePodSignsForItAlone(t *testing.T) {
+func TestPodTokenSignsOnlyForItsPod(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.allocate("q", "2")
@@ -151,7 +151,7 @@ func TestCookiesAndInvalidUserNamesGetNoSignature(t *testing.T) {
 	require.Nil(t, h.signer.pod)
 }
 
-func TestNodeThatWasCutOffAsksTheLeaderFirst(t *testing.T) {
+func TestPartitionedNodeAsksTheLeaderFirst(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	token := h.token(&fsmpb.Token{Role: "operator"})
@@ -174,7 +174,7 @@ func (lagging) Current() bool { return false }
 
 func (lagging) WasCurrent() bool { return true }
 
-func TestNodeThatIsBehindSignsNothingForRevokedToken(t *testing.T) {
+func TestLaggingNodeSignsNothingForARevokedToken(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	token := h.token(&fsmpb.Token{Role: "operator"})

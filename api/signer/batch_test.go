@@ -59,7 +59,7 @@ func (h *harness) batch(
 	return w.Code, answers
 }
 
-func TestRequestsInABatchAreAnsweredAsIfAlone(t *testing.T) {
+func TestBatchRequestsAreAnsweredIndependently(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	requests := []wire.BatchedRequest{

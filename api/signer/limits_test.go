@@ -75,7 +75,7 @@ func batchOf(t *testing.T, n int, body string) string {
 	return string(text)
 }
 
-func TestWaitingRequestsOfOneCredentialAreLimitedWhateverItsUIDs(t *testing.T) {
+func TestWaitingRequestsAreLimitedPerCredential(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		path, body string
@@ -166,7 +166,7 @@ func TestLongNodeNameIsRefused(t *testing.T) {
 	require.Equal(t, http.StatusBadRequest, w.Code)
 }
 
-func TestOnlyAJoinWaitsForKubernetes(t *testing.T) {
+func TestKubernetesDelaysOnlyAJoin(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	s := h.slow()
@@ -212,7 +212,7 @@ func (slowLeader) Share(context.Context, *shares.Report) (shares.Share, error) {
 	return shares.Share{}, nil
 }
 
-func TestLongReportsPassOneAtATimeAndDelayNoShortOne(t *testing.T) {
+func TestLongReportsDelayNoShortOne(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		h := newHarness(t)

@@ -158,7 +158,7 @@ func accept(value string) func(*http.Request) {
 	return func(r *http.Request) { r.Header.Set("Accept", value) }
 }
 
-func TestContentTypes(t *testing.T) {
+func TestSignatureFollowsTheAcceptHeader(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	for value, wantJSON := range map[string]bool{
@@ -179,7 +179,7 @@ func TestContentTypes(t *testing.T) {
 	}
 }
 
-func TestStatusCodes(t *testing.T) {
+func TestSigningErrorsHaveTheirStatusCodes(t *testing.T) {
 	t.Parallel()
 	refusal := fmt.Errorf("%w: %w", signer.ErrRefused, &fsm.Refusal{Code: fsm.Slashable, Detail: "d"})
 	for name, c := range map[string]struct {
@@ -241,7 +241,8 @@ func TestProxiesOfEveryVersionRecognizeALostRace(t *testing.T) {
 	require.Contains(t, refusaltext.Of("lost-race key=0x01"), wire.LostRacePhrase)
 }
 
-// One malformed request is an attention item, and Prysm cancels requests at the end of a slot.
+// A single malformed request raises an attention item. Prysm cancels requests at the end of a slot,
+// and those must not count.
 func TestCanceledRequestIsNotMalformed(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
@@ -254,7 +255,7 @@ func TestCanceledRequestIsNotMalformed(t *testing.T) {
 	require.Equal(t, "malformed", h.signer.failed[1].Reason)
 }
 
-func TestNodeThatLagsBehindCatchesUpBeforeItRefuses(t *testing.T) {
+func TestLaggingNodeCatchesUpBeforeItRefuses(t *testing.T) {
 	t.Parallel()
 	for name, ask := range map[string]func(*harness) *httptest.ResponseRecorder{
 		"sign": func(h *harness) *httptest.ResponseRecorder {
@@ -280,7 +281,7 @@ func TestNodeThatLagsBehindCatchesUpBeforeItRefuses(t *testing.T) {
 	}
 }
 
-func TestCallers(t *testing.T) {
+func TestSignerAuthenticatesItsCallers(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	operator := h.tokens[access.RoleOperator]

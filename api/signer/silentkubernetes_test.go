@@ -75,7 +75,7 @@ func (h *harness) useKubernetes(key jose.JSONWebKey, review http.HandlerFunc) *p
 	return cache
 }
 
-func TestNewTokenIsAcceptedByItsSignatureWhileKubernetesHangs(t *testing.T) {
+func TestPodTokenIsVerifiedWhileKubernetesHangs(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	key := newTokenKey(t)

@@ -8,7 +8,7 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 )
 
-func TestNegotiate(t *testing.T) {
+func TestAcceptHeaderIsNegotiated(t *testing.T) {
 	t.Parallel()
 	for accept, want := range map[string]string{
 		"": httpserver.TextType, "*/*": httpserver.TextType,

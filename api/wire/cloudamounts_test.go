@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAmountsThatCannotBeMeant(t *testing.T) {
+func TestImplausibleAmountsAreDetected(t *testing.T) {
 	t.Parallel()
 	warns := func(text string) []string {
 		name, amount, _ := strings.Cut(text, "=")

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestPercentageCountsFinishedEpochsAndNeverRoundsUp(t *testing.T) {
+func TestPercentageOfFinishedEpochsNeverRoundsUp(t *testing.T) {
 	t.Parallel()
 	uncounted := []EpochCell{
 		{State: EpochStateRunning, Attested: 1, Expected: 400},

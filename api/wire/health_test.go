@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestRowThatMissesDutiesIsAConcernBeforeItsItem(t *testing.T) {
+func TestRowWithMissedDutiesWarnsBeforeItsItem(t *testing.T) {
 	t.Parallel()
 	for state, want := range map[HealthState]string{
 		HealthStateFailing: "Not all validators work", HealthStateDegraded: "Not all validators work",

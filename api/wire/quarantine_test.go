@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestVerdictSaysHowManyWaitInQuarantineAndUntilWhen(t *testing.T) {
+func TestVerdictCountsQuarantinedKeys(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2027, 1, 4, 12, 0, 0, 0, time.UTC)
 	end := now.Add(20 * time.Minute)

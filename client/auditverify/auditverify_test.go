@@ -191,7 +191,7 @@ func TestFilesMatchCluster(t *testing.T) {
 	}
 }
 
-func TestManipulatedFiles(t *testing.T) {
+func TestManipulatedFilesAreDetected(t *testing.T) {
 	t.Parallel()
 	l := clienttest.NewAuditLog(12)
 	text := l.Lines()
@@ -199,7 +199,7 @@ func TestManipulatedFiles(t *testing.T) {
 	other.Records[8].Detail = "nothing"
 	other.Chain(8)
 	first := clienttest.NewAuditLog(12)
-	// the first of a file that begins there, which no hash before it covers
+	// The changed record is the first of its file, so the file has no earlier hash that covers it.
 	first.Records[4].Detail = "nothing"
 	for name, test := range map[string]struct {
 		file      []byte
@@ -236,7 +236,7 @@ func TestManipulatedFiles(t *testing.T) {
 	}
 }
 
-func TestFilesAlone(t *testing.T) {
+func TestFilesAreVerifiedWithoutACluster(t *testing.T) {
 	t.Parallel()
 	l := clienttest.NewAuditLog(6)
 	s, err := read([][]byte{l.Lines()}, []audit.Head{headOf(l.Records[2])})

@@ -12,7 +12,7 @@ import (
 )
 
 // A cluster with 23 records, of which it keeps those from 4 on, is compared with truncated files.
-func TestTruncatedFiles(t *testing.T) {
+func TestTruncatedFilesAreDetected(t *testing.T) {
 	t.Parallel()
 	l := clienttest.NewAuditLog(23)
 	text := l.Lines()

@@ -16,7 +16,7 @@ import (
 )
 
 // Adopted keys are shown as such, and confirmed separately from imported ones.
-func TestAdoptedKeys(t *testing.T) {
+func TestAdoptedKeysAreShownAndConfirmed(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	adopted := cluster.Key(4).PublicKey().String()

@@ -160,7 +160,7 @@ var healthScenarios = map[wire.HealthState]struct {
 	}},
 }
 
-func TestAllViewsAgreeOnHealth(t *testing.T) {
+func TestHealthIsTheSameInAllViews(t *testing.T) {
 	t.Parallel()
 	for state, s := range healthScenarios {
 		t.Run(string(state), func(t *testing.T) {

@@ -41,7 +41,7 @@ func allocateArgs(dir, pod, keys, layout string, more ...string) []string {
 	return append([]string{"allocate", "--pod", pod, "--keys", keys, "--out", dir, "--layout", layout}, more...)
 }
 
-func TestAllocate(t *testing.T) {
+func TestAllocateWritesKeystoresInEveryLayout(t *testing.T) {
 	t.Parallel()
 	for _, layout := range keys.LayoutNames() {
 		t.Run(layout, func(t *testing.T) {
@@ -150,7 +150,7 @@ func TestAllocateWithPasswordAndUID(t *testing.T) {
 }
 
 // Everything possible is checked before the first request.
-func TestAllocateChecksFirst(t *testing.T) {
+func TestAllocateValidatesBeforeItRequests(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	sh := at(cluster)
@@ -266,7 +266,7 @@ func TestAllocateWarnsOfDepositsWhileImportedKeysWait(t *testing.T) {
 	require.Contains(t, sh.run(t, "keys", "import", dir.path).err, "the cluster pays deposits for new ones")
 }
 
-func TestDamagedClaim(t *testing.T) {
+func TestAllocateRejectsADamagedClaim(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	for _, content := range []string{"", "\n", "uid\n", "../x\ndefault/a\n"} {
@@ -299,7 +299,7 @@ func TestConcurrentClaimsUseOneUID(t *testing.T) {
 	require.Len(t, files(t, dir), 2, "no temporary file is left")
 }
 
-func TestAllocateFails(t *testing.T) {
+func TestAllocateErrors(t *testing.T) {
 	t.Parallel()
 	t.Run("forbidden", func(t *testing.T) {
 		t.Parallel()
@@ -379,7 +379,7 @@ func TestAllocateFails(t *testing.T) {
 	})
 }
 
-func TestNoSecretIsPrinted(t *testing.T) {
+func TestAllocatePrintsNoSecret(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	sh := at(cluster)
@@ -428,7 +428,7 @@ func TestAllocateWritesKeystoresThatLoadAtOnce(t *testing.T) {
 	require.Zero(t, sh.run(t, "keys", "check", dir).code)
 }
 
-func TestChosenPasswordIsNeverFast(t *testing.T) {
+func TestChosenPasswordNeverGetsTheFastKDF(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	dir := filepath.Join(t.TempDir(), "keys")

@@ -80,7 +80,7 @@ func onlyFile(t *testing.T, dir string) string {
 	return filepath.Join(dir, list[0].Name())
 }
 
-func TestBackup(t *testing.T) {
+func TestBackupIsWrittenToAFile(t *testing.T) {
 	t.Parallel()
 	file, m := backupFile(t)
 	cluster, _ := servesBackup(t, file, m.Name(), 0)
@@ -104,7 +104,7 @@ func TestBackup(t *testing.T) {
 }
 
 // An interrupted download starts over, except on standard output.
-func TestInterruptedBackup(t *testing.T) {
+func TestInterruptedBackupStartsOver(t *testing.T) {
 	t.Parallel()
 	file, m := backupFile(t)
 	dir := t.TempDir()
@@ -123,7 +123,7 @@ func TestInterruptedBackup(t *testing.T) {
 }
 
 // A damaged backup leaves no file, and does not change an older one.
-func TestDamagedBackup(t *testing.T) {
+func TestDamagedBackupLeavesNoFile(t *testing.T) {
 	t.Parallel()
 	file, m := backupFile(t)
 	bad := bytes.Clone(file)

@@ -101,7 +101,7 @@ func TestReplacedPodWaitsForTheKeysInItsFolder(t *testing.T) {
 	got := patient.run(t, allocateArgs(dir, "a", "1", "teku", "--pod-uid", "2")...)
 	require.Equal(t, ExitPending, got.code, got.err)
 	require.Contains(t, got.err, "(other-uid)")
-	// Its own keys that rest come back.
+	// The pod gets its own quarantined keys back.
 	got = sh.run(t, allocateArgs(dir, "a", "1", "teku", "--pod-uid", "1")...)
 	require.Zero(t, got.code, got.err)
 	require.Contains(t, got.out, "is up to date")
@@ -123,7 +123,7 @@ func TestRejectedAllocationRemovesClaim(t *testing.T) {
 			require.Equal(t, ExitFailure, got.code, got.err)
 			require.NoDirExists(t, filepath.Join(parent, "made"))
 
-			// What an earlier run wrote down stays.
+			// A claim that an earlier run wrote is kept.
 			name := filepath.Join(ours, keystore.PodUIDFile)
 			require.NoError(t, os.WriteFile(name, []byte("1\ndefault/a\n"), 0o600))
 			for _, more := range [][]string{nil, {"--pod-uid", "2"}} {
@@ -221,7 +221,7 @@ func TestExistingKeystoresKeepKDFAndPassword(t *testing.T) {
 }
 
 // Later runs also detect a server with an outdated state, or another cluster at the same address.
-func TestLaterRunsRejectOldAnswers(t *testing.T) {
+func TestAllocateRejectsAnOlderFence(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	fence := int64(9)

@@ -33,7 +33,7 @@ func applyWith(t *testing.T, replacements ...string) string {
 	return "apply -f " + writeFile(t, strings.NewReplacer(replacements...).Replace(apiCloud))
 }
 
-func TestApplyAndExport(t *testing.T) {
+func TestCloudApplyAndExport(t *testing.T) {
 	t.Parallel()
 	cluster, sh := described(t)
 	onlyReads := func(line string) string {
@@ -157,7 +157,7 @@ func TestApplyReadsFolders(t *testing.T) {
 	require.Contains(t, got.err, "duplicate logical cloud lab/api")
 }
 
-func TestDefaultsByFileAndFlags(t *testing.T) {
+func TestCloudDefaultsByFileAndFlags(t *testing.T) {
 	t.Parallel()
 	_, sh := described(t)
 	sh.do(t, applyWith(t, "expiration: 30d", "defaultLimits: {cpu: 1, memory: 1Gi}"))

@@ -187,7 +187,7 @@ func TestChangesOfALiveCloudNeedAnUpdate(t *testing.T) {
 	require.Contains(t, sh.run(t, "clouds", "references", "delete", "shop", "web", "us").err, "DELETES the namespace")
 }
 
-func TestChangesDoNotLiftLimits(t *testing.T) {
+func TestCloudChangesDoNotLiftLimits(t *testing.T) {
 	t.Parallel()
 	_, sh := described(t)
 	shown := sh.do(t, "clouds users add shop web bob", "clouds roles add shop web edit --users bob",
@@ -199,7 +199,7 @@ func TestChangesDoNotLiftLimits(t *testing.T) {
 	require.Equal(t, ExitUsage, sh.run(t, "clouds", "roles", "add", "shop", "web", "edit", "--users", "").code)
 }
 
-func TestEveryRemovalCanKeepTheNamespace(t *testing.T) {
+func TestCloudRemovalCanKeepTheNamespace(t *testing.T) {
 	t.Parallel()
 	const (
 		leave = "clouds references delete lab api us"
@@ -255,7 +255,7 @@ func TestTerminateNamesWhatItDeletes(t *testing.T) {
 	require.Contains(t, sh.run(t, "clouds", "terminate", "lab", "api").err, "us: DELETES namespace api in acme/us")
 }
 
-func TestAnnotationsByFileAndFlags(t *testing.T) {
+func TestCloudAnnotationsByFileAndFlags(t *testing.T) {
 	t.Parallel()
 	_, sh := described(t)
 	const show = "clouds get lab api -o yaml"

@@ -32,7 +32,7 @@ func TestCommandsWarnOfAnExportAndOfASubmittedExit(t *testing.T) {
 	}
 }
 
-func TestFailedCheckBlocksNothing(t *testing.T) {
+func TestFailedKeyCheckBlocksNoCommand(t *testing.T) {
 	t.Parallel()
 	for status, kind := range map[int]string{
 		http.StatusNotFound:            "not-found",

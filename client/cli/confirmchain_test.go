@@ -17,7 +17,7 @@ import (
 	"github.com/keysteward/keysteward/client/clienttest"
 )
 
-func TestConfirmChainChangesNothingWithoutOperatorConfirmation(t *testing.T) {
+func TestConfirmChainNeedsOperatorConfirmation(t *testing.T) {
 	t.Parallel()
 	const command = "keys history confirm-chain"
 	cluster := clienttest.Start(t, 1)
@@ -50,7 +50,7 @@ func TestConfirmChainChangesNothingWithoutOperatorConfirmation(t *testing.T) {
 	require.EqualValues(t, 1, confirmations.Load())
 }
 
-func TestConfirmChainNamesAHigherJustifiedEpochBeforeItAsks(t *testing.T) {
+func TestConfirmChainWarnsOfAHigherJustifiedEpoch(t *testing.T) {
 	t.Parallel()
 	const command = "keys history confirm-chain"
 	const warning = "called epoch 20 justified, but the chain has justified only epoch 6"

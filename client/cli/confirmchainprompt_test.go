@@ -33,14 +33,14 @@ func confirmingOnlyDryRuns(t *testing.T, plan wire.ConfirmedChain) shell {
 	return at(cluster)
 }
 
-func TestConfirmChainSendsNoConfirmationIfNoKeyNeedsOne(t *testing.T) {
+func TestConfirmChainSendsNothingIfNoKeyNeedsIt(t *testing.T) {
 	t.Parallel()
 	plan := wire.ConfirmedChain{JustifiedEpoch: 6, HighestJustifiedEpoch: 20, Unaffected: 1}
 	sh := confirmingOnlyDryRuns(t, plan)
 	require.Contains(t, sh.prints(t, confirmChainLine+"--all --yes"), "1 already could")
 }
 
-func TestConfirmChainForKeystoresSaysWhomItCoversAndReportsARefusal(t *testing.T) {
+func TestConfirmChainForKeystoresNamesItsScope(t *testing.T) {
 	t.Parallel()
 	plan := wire.ConfirmedChain{JustifiedEpoch: 6, HighestJustifiedEpoch: 20}
 	sh := confirmingOnlyDryRuns(t, plan)

@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/client/clienttest"
 )
 
-func TestConfirmStoppedSaysUntilWhenTheKeysWait(t *testing.T) {
+func TestConfirmStoppedSaysWhenTheQuarantineEnds(t *testing.T) {
 	t.Parallel()
 	key := foreignKey(t, 0).PublicKey().String()
 	end := time.Date(2099, 1, 1, 0, 0, 0, 0, time.UTC)

@@ -48,7 +48,7 @@ func kubeconfigRequests(cluster *clienttest.Cluster) int {
 	return n
 }
 
-func TestCredential(t *testing.T) {
+func TestCredentialPluginFetchesAndCaches(t *testing.T) {
 	t.Parallel()
 	cluster, sh := instantiated(t)
 	sh.env["KUBERNETES_EXEC_INFO"] = `{"apiVersion":"client.authentication.k8s.io/v1",` +
@@ -116,7 +116,7 @@ func TestCredentialOfATerminatedCloud(t *testing.T) {
 		cluster.Await(0, wire.WaitReason{})
 		sh.do(t, credentialEU, "clouds terminate shop web --wait")
 		time.Sleep(time.Millisecond) //nolint:forbidigo // as above
-		// without an answer the old one is used
+		// The cached credential is used only if the cluster does not answer. A refusal deletes it.
 		got = sh.run(t, strings.Fields(credentialEU+" --cache-for 1ns --timeout 30s")...)
 		require.Equal(t, ExitFailure, got.code)
 		require.Empty(t, got.out)

@@ -11,7 +11,7 @@ import (
 )
 
 // The servers give a key's ordinal only to callers who may read the audit log.
-func TestDescriptionOfAKeyWithoutOrdinalHasItsLatestEvents(t *testing.T) {
+func TestDescribeKeyWithoutOrdinalShowsItsEvents(t *testing.T) {
 	t.Parallel()
 	key := keyWith("a1", 7)
 	cluster := clienttest.Start(t, 1)

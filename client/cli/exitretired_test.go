@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/client/clienttest"
 )
 
-func TestExitOfAPoolWarnsOfEachAdoptedAndRetiredValidator(t *testing.T) {
+func TestPoolExitWarnsOfAdoptedRetiredValidators(t *testing.T) {
 	t.Parallel()
 	cluster, sh := withPool(t)
 	paid := paidKeys(t, cluster, 3)

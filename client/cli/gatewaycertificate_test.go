@@ -41,7 +41,7 @@ func startTLSGateway(t *testing.T, cluster *clienttest.Cluster, config *tls.Conf
 	return g
 }
 
-func TestPluginKeepsItsCredentialWhileAGatewayHasABadCertificate(t *testing.T) {
+func TestPluginKeepsItsCredentialOnGatewayTLSErrors(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
 	past := now.Add(-48 * time.Hour)

@@ -282,7 +282,7 @@ func TestDescribePodNamesItsPause(t *testing.T) {
 	require.NotContains(t, sh.prints(t, "describe pod keystores"), "\npaused ")
 }
 
-func TestDescriptionsSurviveTheirAdvice(t *testing.T) {
+func TestDescribeWorksIfItsAdviceFails(t *testing.T) {
 	t.Parallel()
 	hang := func(_ int, _ http.ResponseWriter, r *http.Request) bool {
 		<-r.Context().Done()
@@ -340,7 +340,7 @@ func TestPipesGetHealthOnlyFromDescribe(t *testing.T) {
 	require.NotContains(t, described, "Keys assigned")
 }
 
-func TestPodsWithoutHealthAreThoseOfOthers(t *testing.T) {
+func TestGetPodsShowsNoHealthForForeignPods(t *testing.T) {
 	t.Parallel()
 	sh := withHealth(clusterWithKeys(t), podHealth("validator-0", wire.HealthStateWorking))
 	require.Contains(t, sh.prints(t, "get pods"), "validator-1", "a pipe gets the assignments")

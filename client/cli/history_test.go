@@ -33,7 +33,7 @@ func protection(t *testing.T, epoch uint64, keys ...validator.PublicKey) string 
 	return string(data)
 }
 
-func TestHistoryExportAndImport(t *testing.T) {
+func TestSigningHistoryExportAndImport(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 3)
 	cluster.RaiseFeatureLevel()
@@ -85,7 +85,7 @@ func TestHistoryExportAndImport(t *testing.T) {
 }
 
 // Files with thousands of keys do not fit into one request.
-func TestHistoryImportOfManyKeys(t *testing.T) {
+func TestSigningHistoryImportOfManyKeys(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	keys := make([]validator.PublicKey, 2500)

@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/client/clienttest"
 )
 
-func TestHoldNeedsPodAndMemory(t *testing.T) {
+func TestHoldLeaseNeedsPodAndMemory(t *testing.T) {
 	t.Parallel()
 	sh := at(clienttest.Start(t, 1))
 	for _, c := range []struct {
@@ -31,7 +31,7 @@ func TestHoldNeedsPodAndMemory(t *testing.T) {
 }
 
 // The test has a folder of its own in place of /proc, so that nothing is killed if the check fails.
-func TestHoldRejectsHostProcesses(t *testing.T) {
+func TestHoldLeaseRejectsHostProcesses(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]struct {
 		namespace, wantText string
@@ -57,7 +57,7 @@ func TestHoldRejectsHostProcesses(t *testing.T) {
 	}
 }
 
-func TestAllocateWritesSlashingProtection(t *testing.T) {
+func TestAllocateWritesSlashingProtectionWatermarks(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	dir := t.TempDir()

@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/client/clienttest"
 )
 
-func TestFormsOfKubectl(t *testing.T) {
+func TestKubectlFormsAreAccepted(t *testing.T) {
 	t.Parallel()
 	sh := at(clusterWithKeys(t))
 	for form, line := range map[string]string{
@@ -38,7 +38,7 @@ func TestFormsOfKubectl(t *testing.T) {
 	sh.rejects(t, "get", ExitUsage, "needs a subcommand")
 }
 
-func TestHabitsLeadToTheRightCommand(t *testing.T) {
+func TestKubectlHabitsGetTheRightSuggestion(t *testing.T) {
 	t.Parallel()
 	for line, command := range map[string]string{
 		"pods": "get pods", "pod a": "get pods", "po -A": "get pods", "Pods": "get pods",
@@ -85,7 +85,7 @@ func TestReleaseTakesThePodAsAnArgument(t *testing.T) {
 	require.NotNil(t, cluster.Allocation("default", "validator-1"))
 }
 
-func TestIndexOfTheSeedIsNotTakenForAValidatorIndex(t *testing.T) {
+func TestSeedIndexIsNotTakenForAValidatorIndex(t *testing.T) {
 	t.Parallel()
 	sh := at(clusterWithKeys(t))
 	require.Contains(t, sh.prints(t, "get keys"), "INDEX is the index in the seed, as in seed:2")

@@ -21,7 +21,7 @@ func requireFits(t require.TestingT, text string, width int) {
 	}
 }
 
-func TestFilters(t *testing.T) {
+func TestListFilters(t *testing.T) {
 	t.Parallel()
 	sh := at(clusterWithKeys(t))
 	for line, rows := range map[string]int{
@@ -80,7 +80,7 @@ func TestTablesFitATerminal(t *testing.T) {
 	}
 }
 
-func TestFittingLosesNoCharacter(t *testing.T) {
+func TestTableFittingLosesNoCharacter(t *testing.T) {
 	t.Parallel()
 	letters := func(text string) []rune {
 		return slices.Sorted(slices.Values([]rune(strings.Join(strings.Fields(text), ""))))
@@ -114,7 +114,7 @@ func TestShowAcceptsAbbreviatedKeys(t *testing.T) {
 	sh.rejects(t, "keys retire --reason x "+key[:20], ExitUsage, "public key")
 }
 
-func TestAliases(t *testing.T) {
+func TestCommandAliases(t *testing.T) {
 	t.Parallel()
 	sh := at(clusterWithKeys(t))
 	for alias, line := range map[string]string{

@@ -48,7 +48,7 @@ func giveKeys(t *testing.T, cluster *clienttest.Cluster, pod string, keys int64)
 	require.NotNil(t, a)
 }
 
-func TestTables(t *testing.T) {
+func TestTablesOfAllLists(t *testing.T) {
 	t.Parallel()
 	cluster := clusterWithKeys(t)
 	sh := at(cluster)

@@ -86,7 +86,7 @@ func TestEmptyFlagDoesNotSelectTheCurrentContext(t *testing.T) {
 	sh.rejects(t, "keys list --context=", ExitUsage, "--context is empty")
 }
 
-func TestTokenVariable(t *testing.T) {
+func TestTokenComesFromItsVariable(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	sh := at(cluster).export("CONFIG=" + writeFile(t, "not read: ["))
@@ -111,7 +111,7 @@ func TestFailedLoginChangesNothing(t *testing.T) {
 	sh.prints(t, "keys list")
 }
 
-func TestOlderServer(t *testing.T) {
+func TestLoginToAnOlderServer(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
@@ -158,7 +158,7 @@ func TestLogoutKeepsTheServersAndTheUsersOwnFiles(t *testing.T) {
 	require.FileExists(t, own)
 }
 
-func TestLogoutLeavesNoWayToTheAdministratorsCertificate(t *testing.T) {
+func TestLogoutDoesNotFallBackToTheAdminCertificate(t *testing.T) {
 	t.Parallel()
 	config := writeFile(t, `contexts: [{name: a, servers: `+
 		`["https://127.0.0.1:1"], token-file: viewer, kubernetes: {release: keysteward}}]`)

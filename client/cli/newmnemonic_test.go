@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/client/clienttest"
 )
 
-func TestInitWarnsOfEarlierDepositsOnlyForAMnemonicThatCanHaveAny(t *testing.T) {
+func TestInitWarnsOfDepositsOnlyForAnOldMnemonic(t *testing.T) {
 	t.Parallel()
 	for flag, file := range map[string]string{
 		"--mnemonic-file": writeFile(t, words),

@@ -18,7 +18,7 @@ import (
 	"github.com/keysteward/keysteward/client/pki"
 )
 
-func TestNextStep(t *testing.T) {
+func TestErrorsSuggestTheNextStep(t *testing.T) {
 	t.Parallel()
 	folder, err := pki.InitFolder(t.TempDir(), nil, 72*time.Hour, time.Now().Add(-48*time.Hour))
 	require.NoError(t, err)

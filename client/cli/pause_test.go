@@ -116,7 +116,7 @@ func TestNotesLeaveTheStatusHealthy(t *testing.T) {
 	require.Regexp(t, `(?s)^Healthy.*Note: A cap is 0`, sh.prints(t, "status"))
 }
 
-func TestPauseSucceedsOnceTheHolderOfARetiredKeyHasStopped(t *testing.T) {
+func TestPauseSucceedsOnceAFormerHolderHasStopped(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	cluster.RaiseFeatureLevel()

@@ -21,7 +21,7 @@ func TestPeopleCommandsSayWhatRemains(t *testing.T) {
 	require.Contains(t, sh.run(t, "people", "resume", "KIM@example.org").out, "she must sign in again")
 }
 
-func TestSuspensionWithAGapFailsAndStillPointsToDownloads(t *testing.T) {
+func TestIncompleteSuspensionFailsAndNamesDownloads(t *testing.T) {
 	t.Parallel()
 	cluster, sh := instantiated(t)
 	cluster.Intercept = func(_ int, w http.ResponseWriter, _ *http.Request) bool {

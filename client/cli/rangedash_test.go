@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestDashAfterAListOfIndexesIsNotStandardInput(t *testing.T) {
+func TestDashAfterIndexesIsNotStandardInput(t *testing.T) {
 	t.Parallel()
 	_, retire := indexed(t, keyOfSeed(64), keyOfSeed(65), keyOfSeed(66))
 	retired, got := retire("1065", "1065,1064", "-", "1066")

@@ -37,7 +37,7 @@ func askOnce(t *testing.T, cluster *clienttest.Cluster, uid string) {
 	require.NotNil(t, pending)
 }
 
-func TestRelease(t *testing.T) {
+func TestReleaseFreesOrQuarantinesKeys(t *testing.T) {
 	t.Parallel()
 	t.Run("free at once", func(t *testing.T) {
 		t.Parallel()
@@ -96,7 +96,7 @@ func TestRepeatedReleaseSparesNextPod(t *testing.T) {
 }
 
 // Another UID gets the name between the status request and the release.
-func TestReleaseOfChangedAllocation(t *testing.T) {
+func TestReleaseSparesANewUIDOfThePod(t *testing.T) {
 	t.Parallel()
 	for _, uid := range []string{"", "old"} {
 		cluster := clienttest.Start(t, 1)

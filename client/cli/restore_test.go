@@ -156,7 +156,7 @@ func TestConfirmingAllTokensLeavesOutExpiredOnes(t *testing.T) {
 	require.Equal(t, ExitUsage, sh.run(t, "tokens", "confirm", "--all", "aa").code)
 }
 
-func TestConfirmationWaitsUnlessKeysSignElsewhere(t *testing.T) {
+func TestRestoreConfirmWaitsUnlessKeysSignElsewhere(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		missing   wire.RestoreMissing

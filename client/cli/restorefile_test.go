@@ -55,7 +55,7 @@ func restoredAnswer(w http.ResponseWriter) {
 	})
 }
 
-func TestRestore(t *testing.T) {
+func TestRestoreFromAFile(t *testing.T) {
 	t.Parallel()
 	file, _ := backupFile(t)
 	path := writeFile(t, string(file))

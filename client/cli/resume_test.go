@@ -80,7 +80,7 @@ func TestDepositsResume(t *testing.T) {
 	}
 }
 
-func TestResumeOfSeveralStopsAsksAndWorksWithOlderServers(t *testing.T) {
+func TestDepositsResumeAsksAboutSeveralStops(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	var resumed atomic.Int32

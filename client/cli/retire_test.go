@@ -29,7 +29,7 @@ func TestKeysRetire(t *testing.T) {
 	require.Empty(t, got.out)
 }
 
-func TestStopOfAPodIsConfirmedAfterItsLastKeyWasRetired(t *testing.T) {
+func TestConfirmStoppedWorksAfterTheLastKeyIsRetired(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	cluster.RaiseFeatureLevel()

@@ -135,7 +135,7 @@ func TestHelpAndVersion(t *testing.T) {
 	require.Contains(t, out.String(), "keysteward unknown")
 }
 
-func TestCompletion(t *testing.T) {
+func TestShellCompletion(t *testing.T) {
 	t.Parallel()
 	tests := map[string]string{
 		"allocate --layout ":  "lighthouse\nlodestar\nnimbus\nteku\nprysm\n",
@@ -152,7 +152,7 @@ func TestCompletion(t *testing.T) {
 		"mainnet\nsepolia\nholesky\nhoodi\n")
 }
 
-func TestEnvironment(t *testing.T) {
+func TestFlagsComeFromEnvironmentVariables(t *testing.T) {
 	t.Parallel()
 	type values struct {
 		name  string

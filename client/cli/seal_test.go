@@ -104,7 +104,7 @@ func TestSealVerify(t *testing.T) {
 	require.Contains(t, got.err, "no usable key-encryption key found on ")
 }
 
-func TestSealChanges(t *testing.T) {
+func TestSealAddRemoveAndRotate(t *testing.T) {
 	t.Parallel()
 	sh, changes := clusterWithSealedNode(t)
 	for _, args := range []string{"rotate", "add tpm:11", "remove file:00 --force"} {

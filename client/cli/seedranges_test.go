@@ -70,7 +70,7 @@ func TestKeysAreNamedByRangesOfTheSeed(t *testing.T) {
 	sh.rejects(t, "deposits consolidate index:1064 --into seed:64", ExitUsage, "--into is the same key")
 }
 
-func TestWhatNearlyMakesARangeIsRefused(t *testing.T) {
+func TestMalformedSeedRangeIsRefused(t *testing.T) {
 	t.Parallel()
 	sh, retire := indexed(t, keyOfSeed(64), keyOfSeed(65), keyOfSeed(66))
 	for _, list := range []string{

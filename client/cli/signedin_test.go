@@ -94,7 +94,7 @@ func (p *person) plugin() string {
 	return credentialEU + " --user=alice --sso-context work --server " + strings.Join(p.cluster.URLs(), ",")
 }
 
-func TestNamesOfOwnContextsDoNotDependOnTheOrder(t *testing.T) {
+func TestContextNamesDoNotDependOnTheOrder(t *testing.T) {
 	t.Parallel()
 	p := signedIn(t)
 	var results []*clientcmdapi.Config
@@ -128,7 +128,7 @@ func TestShortNameOfAnEarlierMergeKeepsItsCloud(t *testing.T) {
 	require.Empty(t, p.kubeconfig(t).CurrentContext, "her next command was meant for the other cloud")
 }
 
-func TestNoProjectBecomesCurrentInPlaceOfAnother(t *testing.T) {
+func TestMergeSelectsNoContextAmongSeveralProjects(t *testing.T) {
 	t.Parallel()
 	p := signedIn(t)
 	p.admin.do(t, "clouds projects create aaa",
@@ -203,7 +203,7 @@ func TestSuspendedPersonKeepsHerContextsAndGetsNoWrongAdvice(t *testing.T) {
 	require.Equal(t, before, p.kubeconfig(t))
 }
 
-func TestTakenNameDoesNotKeepOutHerOtherClouds(t *testing.T) {
+func TestTakenContextNameBlocksNoOtherCloud(t *testing.T) {
 	t.Parallel()
 	p := signedIn(t)
 	p.env["KUBECONFIG"] = writeFile(t, `contexts: [{name: alice@eu/shop/web, context: {namespace: mine}}]`)
@@ -253,7 +253,7 @@ func TestPluginDoesNotWaitForAnUnreachableCluster(t *testing.T) {
 	})
 }
 
-func TestOneKubectlWaitsOnceAndCompletionBriefly(t *testing.T) {
+func TestPluginWaitsOncePerKubectlCall(t *testing.T) {
 	t.Parallel()
 	porttest.InVirtualTime(t, func(t *testing.T) {
 		p := signedIn(t)

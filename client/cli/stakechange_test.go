@@ -34,7 +34,7 @@ func TestUnavailableBeaconNodeIsNamed(t *testing.T) {
 	})
 }
 
-func TestWaitEndsWithWhatTheBeaconChainDid(t *testing.T) {
+func TestStakeChangeWaitReportsTheChainsResult(t *testing.T) {
 	t.Parallel()
 	cluster, key := staking(t)
 	var asked atomic.Int32

@@ -31,7 +31,7 @@ func TestTLSInit(t *testing.T) {
 	before, err := os.ReadFile(filepath.Join(dir, "ca", "raft.key"))
 	require.NoError(t, err)
 
-	// A node is added, and an authority stays as it is.
+	// Adding a node does not change the CAs.
 	got = shell{}.run(t, "tls", "init", "--out", dir, "--nodes", "n3=n3.example", "--ca-lifetime", "1h")
 	require.Zero(t, got.code, got.err)
 	require.Contains(t, got.out, "used the CAs")

@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/client/clienttest"
 )
 
-func TestVerify(t *testing.T) {
+func TestDepositsVerifyComparesWithTheChain(t *testing.T) {
 	t.Parallel()
 	cluster := clusterWithKeys(t)
 	chain := clienttest.StartChain(t)
@@ -52,7 +52,7 @@ func TestVerify(t *testing.T) {
 	}
 }
 
-func TestExport(t *testing.T) {
+func TestDepositsExportOmitsUnsentDeposits(t *testing.T) {
 	t.Parallel()
 	cluster := clusterWithKeys(t)
 	left := map[string]wire.DepositState{

@@ -11,7 +11,7 @@ import (
 )
 
 // A damaged file is ignored and replaced.
-func TestDamagedCaches(t *testing.T) {
+func TestDamagedCacheIsReplaced(t *testing.T) {
 	t.Parallel()
 	tests := map[string]func(t *testing.T, c *Cache){
 		"no JSON":      func(t *testing.T, c *Cache) { t.Helper(); put(t, c.path, "{", 0o600) },
@@ -67,7 +67,7 @@ func change(t *testing.T, path, field string, value any) {
 	put(t, path, string(text), 0o600)
 }
 
-func TestFolders(t *testing.T) {
+func TestCacheFolderIsCheckedAndCleaned(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	open := filepath.Join(dir, "open")

@@ -242,7 +242,7 @@ func TestClockThatWentBack(t *testing.T) {
 }
 
 // Concurrent kubectls send one request.
-func TestParallel(t *testing.T) {
+func TestConcurrentCallsSendOneRequest(t *testing.T) {
 	t.Parallel()
 	var asked atomic.Int32
 	folder := filepath.Join(t.TempDir(), "c")
@@ -267,7 +267,7 @@ func TestParallel(t *testing.T) {
 	require.EqualValues(t, 1, asked.Load())
 }
 
-func TestHeldLock(t *testing.T) {
+func TestLockedCacheIsBypassed(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
 	unlock, err := b.Cache.lock(t.Context())
@@ -281,7 +281,7 @@ func TestHeldLock(t *testing.T) {
 	require.ErrorIs(t, b.warned[0], ErrCache)
 }
 
-func TestExecInfo(t *testing.T) {
+func TestExecInfoIsParsed(t *testing.T) {
 	t.Parallel()
 	tests := map[string]string{
 		"": "",

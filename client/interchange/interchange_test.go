@@ -26,7 +26,7 @@ func mainnet(slot int64) wire.SlashingProtection {
 
 func at(slot int64) time.Time { return time.Unix(1_606_824_023+12*slot+5, 0) }
 
-func TestFile(t *testing.T) {
+func TestFileHasTheWatermarks(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		slot, now      int64
@@ -89,7 +89,7 @@ func TestSlowClockIsRejected(t *testing.T) {
 }
 
 // The low watermark prevents slashing, whatever an earlier holder signed.
-func TestWatermarksCoverEarlierSignatures(t *testing.T) {
+func TestWatermarksPreventDoubleVoteAndSurroundVote(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		proven := rapid.Int64Range(0, 1000).Draw(t, "proven")

@@ -146,7 +146,7 @@ func TestParallelReturnsTheFirstError(t *testing.T) {
 	require.ErrorIs(t, err, first)
 }
 
-func TestDefaults(t *testing.T) {
+func TestEncryptionOptionsHaveDefaults(t *testing.T) {
 	t.Parallel()
 	options, err := Options{}.withDefaults()
 	require.NoError(t, err)

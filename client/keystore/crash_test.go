@@ -54,7 +54,7 @@ var scenarios = []scenario{
 
 // Every step of every scenario fails once as on a full disk, and once as if the process were
 // killed. No incomplete state may be visible, and the next run must finish the work.
-func TestEveryStepFails(t *testing.T) {
+func TestWriteRecoversFromAFailureAtEveryStep(t *testing.T) {
 	t.Parallel()
 	// Lighthouse and Lodestar differ from Nimbus in names alone.
 	for _, layout := range []Layout{Nimbus, Teku, Prysm} {
@@ -98,8 +98,8 @@ func explore(t *testing.T, layout Layout, s scenario, killed bool) {
 	}
 }
 
-// requireNothingHalf: a folder is complete, or has no manifest; its earlier content is still there;
-// and only a killed process leaves other files.
+// requireNothingHalf checks that a folder is complete or has no manifest, that its earlier content
+// still exists, and that only a killed process leaves other files.
 func requireNothingHalf(
 	t *testing.T, dir string, before map[string]string, keys []Key, failed error, killed bool, name, where string,
 ) {
@@ -125,7 +125,7 @@ func requireNothingHalf(
 	}
 }
 
-// published reports whether the manifest is the new one: then only a sync failed.
+// published reports whether the folder has the new manifest. If so, only a sync has failed.
 func published(after, before map[string]string) bool {
 	return after[ManifestFile] != before[ManifestFile]
 }

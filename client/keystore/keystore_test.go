@@ -44,7 +44,7 @@ func testSecret(t testing.TB) *validator.SecretKey {
 	return secret
 }
 
-func TestVectors(t *testing.T) {
+func TestVectorsOfEIP2335(t *testing.T) {
 	t.Parallel()
 	for _, kdf := range []KDF{PBKDF2, Scrypt} {
 		t.Run(string(kdf), func(t *testing.T) {

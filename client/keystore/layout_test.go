@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestNames(t *testing.T) {
+func TestLayoutAndKDFNames(t *testing.T) {
 	t.Parallel()
 	for _, layout := range Layouts() {
 		parsed, err := ParseLayout(string(layout))
@@ -82,7 +82,7 @@ func requireGolden(t *testing.T, dir string, layout Layout, keys []Key) {
 	require.Equal(t, strings.Split(strings.TrimSpace(text), "\n"), tree(t, dir))
 }
 
-func TestTrees(t *testing.T) {
+func TestLayoutsHaveTheirFilesAndModes(t *testing.T) {
 	t.Parallel()
 	forEachLayout(t, func(t *testing.T, layout Layout) {
 		t.Helper()
@@ -156,7 +156,7 @@ func TestPrysmWallet(t *testing.T) {
 	require.ErrorIs(t, err, ErrKeystore)
 }
 
-func TestPrysmWalletWithExchangedKeys(t *testing.T) {
+func TestPrysmWalletWithSwappedKeysIsRejected(t *testing.T) {
 	t.Parallel()
 	keys := testKeys(t, 2)
 	password := testPassword(t, "password")

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestUnlike(t *testing.T) {
+func TestUnlikeReportsAnotherKDFOrPassword(t *testing.T) {
 	t.Parallel()
 	for _, layout := range Layouts() {
 		t.Run(string(layout), func(t *testing.T) {

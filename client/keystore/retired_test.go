@@ -25,7 +25,7 @@ func revoked(keys ...Key) Options {
 	return options
 }
 
-// requireListed: the manifest lists these keys and the folder can be used.
+// requireListed checks that the manifest lists these keys, and that the folder can be used.
 func requireListed(t *testing.T, dir string, layout Layout, keys ...Key) {
 	t.Helper()
 	listed, err := Check(dir, layout)
@@ -37,7 +37,7 @@ func requireListed(t *testing.T, dir string, layout Layout, keys ...Key) {
 	require.Equal(t, publicKeys(keys), names)
 }
 
-func TestEndedKeysStay(t *testing.T) {
+func TestEndedKeysStayInTheFolder(t *testing.T) {
 	t.Parallel()
 	forEachLayout(t, func(t *testing.T, layout Layout) {
 		t.Helper()

@@ -44,7 +44,7 @@ func TestKeysThatWeb3SignerWouldNotLoadAreDisabled(t *testing.T) {
 	}
 }
 
-func TestTheNameOfAPipeDisablesNoKey(t *testing.T) {
+func TestPipeNameDisablesNoKey(t *testing.T) {
 	t.Parallel()
 	r, w, err := os.Pipe()
 	require.NoError(t, err)
@@ -82,7 +82,7 @@ func TestSettingsThatPointToASecretsManagerSaySo(t *testing.T) {
 	}
 }
 
-func TestRenamedConfigurationOfAVaultSaysThatTheKeyMayRunElsewhere(t *testing.T) {
+func TestRenamedVaultConfigWarnsThatTheKeyMayRun(t *testing.T) {
 	t.Parallel()
 	for name, warns := range map[string]bool{"v.yaml": false, "v.yaml.off": true} {
 		all, err := Find(t.Context(), files{name: "type: hashicorp\nkeyPath: /v1/secret/data/k"}.write(t), nil)

@@ -105,7 +105,7 @@ func TestOtherFilesBesideKeysStay(t *testing.T) {
 	})
 }
 
-func TestOccupiedFolders(t *testing.T) {
+func TestOccupiedFolderIsRefused(t *testing.T) {
 	t.Parallel()
 	keys := testKeys(t, 3)
 	foreign := keys[2].Secret.PublicKey().String()
@@ -258,7 +258,7 @@ func keyNotIn(name string, keys []Key) validator.PublicKey {
 	return validator.PublicKey{}
 }
 
-func TestBadArguments(t *testing.T) {
+func TestWriteRejectsInvalidArguments(t *testing.T) {
 	t.Parallel()
 	keys := testKeys(t, 2)
 	dir := filepath.Join(t.TempDir(), "out")
@@ -279,7 +279,7 @@ func TestBadArguments(t *testing.T) {
 	require.Error(t, err)
 }
 
-func TestOneRunAtATime(t *testing.T) {
+func TestWriteLocksItsFolder(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	keys := testKeys(t, 2)
@@ -298,7 +298,7 @@ func TestOneRunAtATime(t *testing.T) {
 	requireGolden(t, dir, Teku, keys)
 }
 
-func TestCancelledRunLeavesNothing(t *testing.T) {
+func TestCanceledWriteLeavesNothing(t *testing.T) {
 	t.Parallel()
 	forEachLayout(t, func(t *testing.T, layout Layout) {
 		t.Helper()
@@ -334,7 +334,7 @@ func TestManifestHasNoSecrets(t *testing.T) {
 	})
 }
 
-func TestCheck(t *testing.T) {
+func TestCheckValidatesFolderAndLayout(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "out")
 	keys := testKeys(t, 2)
@@ -380,7 +380,7 @@ func TestReadErrors(t *testing.T) {
 	})
 }
 
-func TestExchangedKeystoresAreDetected(t *testing.T) {
+func TestSwappedKeystoresAreDetected(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	keys := testKeys(t, 2)

@@ -9,7 +9,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-func TestWrite(t *testing.T) {
+func TestWriteReplacesOnlyItsOwnKubeconfig(t *testing.T) {
 	t.Parallel()
 	text := fresh(t, "1", "eu", "us")
 	tests := []struct {
@@ -61,7 +61,7 @@ func TestWriteReplacesSymbolicLink(t *testing.T) {
 	require.ErrorIs(t, Write(filepath.Join(t.TempDir(), "no", "folder"), fresh(t, "1", "eu"), true), os.ErrNotExist)
 }
 
-func TestFlatten(t *testing.T) {
+func TestFlattenEmbedsReferencedFiles(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for name, text := range map[string]string{"ca": "CA", "crt": "CRT", "key": "KEY", "token": "TOKEN\n", "config": `
@@ -114,7 +114,7 @@ users:
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
 
-func TestCheck(t *testing.T) {
+func TestCheckRejectsUnsafeKubeconfigs(t *testing.T) {
 	t.Parallel()
 	good := fresh(t, "1", "eu", "us")
 	text, err := Check(good, nil)

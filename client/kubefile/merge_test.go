@@ -43,7 +43,7 @@ func fresh(t require.TestingT, what string, references ...string) []byte {
 
 var web = Options{Origin: Origin{ClusterID: "id", Project: "shop", Cloud: "web"}}
 
-// kindConfig has another origin.
+// kindConfig is a kubeconfig that another program wrote.
 const kindConfig = `apiVersion: v1
 kind: Config
 current-context: kind
@@ -241,7 +241,7 @@ func TestMergeErrors(t *testing.T) {
 }
 
 // kubectl and this package lock each other out.
-func TestLock(t *testing.T) {
+func TestLockIsCompatibleWithKubectl(t *testing.T) {
 	t.Parallel()
 	path := write(t, "config", kindConfig)
 	require.NoError(t, os.WriteFile(path+".lock", nil, 0o600))
@@ -257,7 +257,7 @@ func TestLock(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func TestParallelMerges(t *testing.T) {
+func TestConcurrentMergesLoseNoEntry(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "config")
 	var wait sync.WaitGroup
@@ -281,7 +281,7 @@ func (panics) FailNow()                          { panic("failed") }
 
 // After merges in any order, the last one of each cloud is in the file, and other entries are
 // unchanged.
-func TestMergeProperty(t *testing.T) {
+func TestMergesInAnyOrder(t *testing.T) {
 	t.Parallel()
 	root := t.TempDir()
 	n := 0

@@ -28,7 +28,7 @@ type pod struct {
 	memory   *Deadline
 	begun    bool // the servers have a lease
 	powers   error
-	// what the machine's own clock shows while it stands still; 0 while it goes
+	// frozen is the time at which the machine's own clock has stopped, or 0 while it runs.
 	frozen time.Duration
 	runs   bool
 	log    bytes.Buffer
@@ -169,7 +169,7 @@ func TestRenewedLeaseStaysValid(t *testing.T) {
 }
 
 // Nothing runs after half of the lease, counted from before the last successful renewal.
-func TestProcessesAreKilledAfterHalfOfLease(t *testing.T) {
+func TestLeaseExpiryKillsProcessesAtHalfTime(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		p := newPod(t)
@@ -204,7 +204,7 @@ func TestProcessesAreKilledAfterHalfOfLease(t *testing.T) {
 	})
 }
 
-func TestProcessesAreKilledWhenKeysAreLost(t *testing.T) {
+func TestLeaseLossKillsProcesses(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		p := newPod(t)
@@ -286,7 +286,7 @@ func TestWithoutLeasesNothingIsKilled(t *testing.T) {
 		pass(time.Hour)
 		require.False(t, p.isKilled(), "there is no lease that could run out")
 
-		// One that was promised runs out, whatever the servers know of leases later.
+		// A lease that was granted still expires, even if the servers later turn leases off.
 		p.answers(func() (time.Duration, error) { return 5 * time.Minute, nil })
 		pass(offEvery + 2*time.Second)
 		p.answers(func() (time.Duration, error) { return 0, ErrOff })
@@ -320,7 +320,7 @@ func TestLeaseOutlastsABriefLeaderWithoutLeases(t *testing.T) {
 }
 
 // Without a stored deadline no lease starts: a restarted sidecar would not know it.
-func TestFailingMemoryPreventsSigning(t *testing.T) {
+func TestUnwritableLeaseFilePreventsSigning(t *testing.T) {
 	t.Parallel()
 	for name, off := range map[string]bool{"from the start": false, "leases are switched on later": true} {
 		t.Run(name, func(t *testing.T) {
@@ -412,7 +412,7 @@ func TestLostKeysStayLostAfterRestart(t *testing.T) {
 }
 
 // A suspended virtual machine does not know for how long.
-func TestDeadlineIncludesSuspension(t *testing.T) {
+func TestLeaseDeadlineIncludesSystemSuspend(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		p := newPod(t)
@@ -446,7 +446,7 @@ func TestProcessesThatCannotBeStopped(t *testing.T) {
 	})
 }
 
-func TestProcessThatIsRootOnlyForAMomentStopsNothing(t *testing.T) {
+func TestBrieflyRootProcessStopsNothing(t *testing.T) {
 	t.Parallel()
 	p := newPod(t)
 	k := &Keeper{cfg: Config{Others: p.others}}

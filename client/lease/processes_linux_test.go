@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestFile(t *testing.T) {
+func TestLeaseFileStoresTheDeadline(t *testing.T) {
 	t.Parallel()
 	name := filepath.Join(t.TempDir(), "made", "lease")
 	f := File{Name: name, PodUID: "u", BootID: "b"}
@@ -40,7 +40,7 @@ func TestFile(t *testing.T) {
 }
 
 // Others returns neither the first process, nor this one, nor zombies.
-func TestShared(t *testing.T) {
+func TestSharedNamespaceListsOtherProcesses(t *testing.T) {
 	t.Parallel()
 	child := exec.CommandContext(t.Context(), "sleep", "1000")
 	require.NoError(t, child.Start())

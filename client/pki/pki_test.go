@@ -62,7 +62,7 @@ func TestNodeCertificates(t *testing.T) {
 	require.WithinDuration(t, time.Now().Add(time.Hour), api.NotAfter, time.Minute)
 	require.True(t, api.NotBefore.Before(time.Now().Add(-time.Minute)), "for clocks that are slow")
 
-	// What a node needs is in its folder, and no key of an authority.
+	// A node's folder has the CAs' certificates, but none of their keys.
 	for _, name := range []string{"api", "raft"} {
 		copied, err := os.ReadFile(filepath.Join(dir, name+"-ca.crt"))
 		require.NoError(t, err)
@@ -147,7 +147,7 @@ func TestIncompleteFolders(t *testing.T) {
 	})
 }
 
-func TestLifetimes(t *testing.T) {
+func TestCertificateLifetimesEndWithTheCA(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	f, err := InitFolder(dir, nil, time.Hour, time.Now())
@@ -162,7 +162,7 @@ func TestLifetimes(t *testing.T) {
 	require.ErrorContains(t, err, "expired at")
 }
 
-func TestDomains(t *testing.T) {
+func TestNodeCertificatesRespectCADomains(t *testing.T) {
 	t.Parallel()
 	f := initFolder(t, t.TempDir(), "cluster.local")
 	_, err := f.IssueNode(Node{Name: "n1", Hosts: []string{"n1.keysteward.cluster.local", "127.0.0.1"}},
@@ -231,7 +231,7 @@ func TestParseCaller(t *testing.T) {
 	}
 }
 
-func TestInspect(t *testing.T) {
+func TestInspectReportsInvalidCertificates(t *testing.T) {
 	t.Parallel()
 	f := initFolder(t, t.TempDir())
 	dir, err := f.IssueNode(Node{Name: "n1", Hosts: []string{"n1.example"}}, nil, time.Hour)

@@ -24,7 +24,7 @@ func read(t *testing.T, dir, name string) string {
 	return string(data)
 }
 
-func TestFormats(t *testing.T) {
+func TestKeyListFormatsOfAllClients(t *testing.T) {
 	t.Parallel()
 	one := key(1).String()
 	two := key(2).String()
@@ -119,7 +119,7 @@ func TestFolderWithKeystoresIsRejected(t *testing.T) {
 	require.ErrorContains(t, Check(dir), "correct the file")
 }
 
-func TestWhatTheOperatorSetStays(t *testing.T) {
+func TestOperatorSettingsAreKept(t *testing.T) {
 	t.Parallel()
 	nimbusKey := filepath.Join(nimbusFolder, key(1).String(), nimbusFile)
 	for layout, c := range map[keystore.Layout]struct{ file, old, set string }{

@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-func TestErrorCountsAsASignersOnlyByItsHeaderOrItsWholeBody(t *testing.T) {
+func TestSignerErrorIsRecognizedByHeaderOrBody(t *testing.T) {
 	t.Parallel()
 	request := httptest.NewRequest(http.MethodPost, signPath, nil)
 	for _, tc := range []struct {
@@ -29,7 +29,7 @@ func TestErrorCountsAsASignersOnlyByItsHeaderOrItsWholeBody(t *testing.T) {
 	}
 }
 
-func TestGatewaysStatus412IsARefusalOfASignatureButNotOfAReport(t *testing.T) {
+func TestGatewayStatus412RefusesOnlySignatures(t *testing.T) {
 	t.Parallel()
 	a := &answer{status: http.StatusPreconditionFailed, body: []byte("<html>")}
 	require.NoError(t, gatewayError(httptest.NewRequest(http.MethodPost, signPath, nil), a))

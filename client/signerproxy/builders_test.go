@@ -49,7 +49,7 @@ func TestBuildersAreWrittenAndDeleted(t *testing.T) {
 	require.Equal(t, wire.ClientFindings{Checked: true, Registers: true}, l.nextReport().Client)
 }
 
-func TestRefusedBuildersAreReportedAndTakeNoPodOutOfService(t *testing.T) {
+func TestRefusedBuildersAreOnlyReported(t *testing.T) {
 	t.Parallel()
 	for status, lacksFork := range map[int]bool{
 		http.StatusBadRequest:          false,
@@ -75,7 +75,7 @@ func TestRefusedBuildersAreReportedAndTakeNoPodOutOfService(t *testing.T) {
 	}
 }
 
-func TestASuccessfulAnswerDoesNotProveThatAClientKnowsBuilders(t *testing.T) {
+func TestBuilderSupportIsNotInferredFromSuccess(t *testing.T) {
 	t.Parallel()
 	l := newSteppedLoader(t, "0xa", "0xb", "0xc")
 	old := newPrysm(newClientRules(t.Errorf))

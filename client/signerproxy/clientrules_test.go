@@ -56,7 +56,7 @@ func (r *clientRules) posts(key string, s setting, unchanged bool) {
 	r.posted[keySetting{key, s}] = true
 }
 
-func TestEveryStandInEnforcesTheRules(t *testing.T) {
+func TestFakeClientsEnforceTheRules(t *testing.T) {
 	t.Parallel()
 	for name, open := range map[string]func(*testing.T, *clientRules) keymanager{
 		"in memory": func(_ *testing.T, rules *clientRules) keymanager { return newMemoryClient(rules) },

@@ -175,7 +175,7 @@ func (l *leader) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(share) //nolint:errchkjson // the proxy disconnected
 }
 
-// pod is a proxy between these two.
+// pod is a proxy between a fake Prysm and a fake leader.
 type pod struct {
 	*testing.T
 	*Proxy

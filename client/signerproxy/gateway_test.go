@@ -34,7 +34,7 @@ func TestErrorOfAGatewayIsAnOutage(t *testing.T) {
 	}
 }
 
-func TestRefusalWhoseBodyAGatewayHasReplacedStaysFinal(t *testing.T) {
+func TestRefusalStaysFinalIfAGatewayReplacesItsBody(t *testing.T) {
 	t.Parallel()
 	p, requests := proxyOf(t, status(http.StatusPreconditionFailed, "<html>"), status(http.StatusOK, aSignature))
 	require.Equal(t, http.StatusPreconditionFailed, send(p, http.MethodPost, signPath, aBlock).Code)

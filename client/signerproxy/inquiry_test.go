@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestNextStep runs the scripts in testdata/inquiry. The command "next" prints the step that
-// follows, and takes the flags "no-time" and "memory-checked". Its input has one line for each
-// node, replies first and in their order:
+// TestInquiryChoosesTheNextStep runs the scripts in testdata/inquiry. The command "next" prints the
+// step that follows, and takes the flags "no-time" and "memory-checked". Its input has one line for
+// each node, replies first and in their order:
 //
 //	KIND [CLUSTER]      the node has replied; KIND is the name of a replyKind
 //	expected            it was asked just now
@@ -19,7 +19,7 @@ import (
 //	unasked [CLUSTER]
 //
 // The cluster "own" is the pod's, any other name is another cluster, and without one it is unknown.
-func TestNextStep(t *testing.T) {
+func TestInquiryChoosesTheNextStep(t *testing.T) {
 	t.Parallel()
 	datadriven.Walk(t, "testdata/inquiry", func(t *testing.T, path string) {
 		t.Helper()
@@ -94,8 +94,8 @@ func describeStep(s step) string {
 	return text
 }
 
-// TestNoResultFollowsAFinalRefusalOfItsCluster tries all pairs of earlier and later replies.
-func TestNoResultFollowsAFinalRefusalOfItsCluster(t *testing.T) {
+// TestInquiryEndsAtAFinalRefusal tries all pairs of earlier and later replies.
+func TestInquiryEndsAtAFinalRefusal(t *testing.T) {
 	t.Parallel()
 	origins := []clusterRelation{otherCluster, unknownCluster, ownCluster}
 	for name, between := range kindsByName {

@@ -55,7 +55,7 @@ func TestKeymanagerTokenFiles(t *testing.T) {
 	}
 }
 
-func TestClientsReasonIsShown(t *testing.T) {
+func TestKeymanagerErrorIsShown(t *testing.T) {
 	t.Parallel()
 	for want, answer := range map[string]http.HandlerFunc{
 		`403: host not allowed .*--keymanager-token-file`: status(http.StatusForbidden,
@@ -68,7 +68,7 @@ func TestClientsReasonIsShown(t *testing.T) {
 	}
 }
 
-func TestSettingRoutes(t *testing.T) {
+func TestKeymanagerSettingRoutes(t *testing.T) {
 	t.Parallel()
 	requests := make(chan string, 3)
 	k := openKeymanager(t, start(t, func(w http.ResponseWriter, r *http.Request) {

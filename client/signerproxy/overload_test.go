@@ -114,7 +114,7 @@ func TestBusyProxyLeavesNodeThatHangs(t *testing.T) {
 	})
 }
 
-func TestProxyGetsPastTheLargestMinorityThatHangs(t *testing.T) {
+func TestProxySurvivesAHangingMinority(t *testing.T) {
 	t.Parallel()
 	for hanging := 1; hanging <= 4; hanging++ {
 		timetest.Run(t, func(t *testing.T) {

@@ -180,7 +180,7 @@ func TestAccessTokenNeedsPodUID(t *testing.T) {
 		send(newProxy(t, "uid-1", "access", n.URL), http.MethodGet, "/upcheck", "").Body.String())
 }
 
-func TestAnotherNodeIsAsked(t *testing.T) {
+func TestProxyFailsOverToAnotherNode(t *testing.T) {
 	t.Parallel()
 	broken := start(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
 	for name, first := range map[string]*node{
@@ -206,7 +206,7 @@ func TestAnotherNodeIsAsked(t *testing.T) {
 	}
 }
 
-func TestDeadNodeIsLeftBeforeTheNextAnswers(t *testing.T) {
+func TestDeadNodeIsDroppedBeforeTheNextAnswers(t *testing.T) {
 	t.Parallel()
 	asked := make(chan struct{}, 2)
 	elected := make(chan struct{})
@@ -260,7 +260,7 @@ func TestBodyLimit(t *testing.T) {
 	require.Equal(t, int64(1), n.requests.Load())
 }
 
-func TestServe(t *testing.T) {
+func TestServeEndsWithItsContext(t *testing.T) {
 	t.Parallel()
 	n := start(t, status(http.StatusOK, "OK"))
 	p := newProxy(t, "", "token", n.URL)

@@ -54,7 +54,7 @@ func proxyOf(t *testing.T, answers ...http.HandlerFunc) (p *Proxy, requests func
 	}
 }
 
-func TestAnswerThatMayBeOneNodesOwnIsTriedAtTheOthers(t *testing.T) {
+func TestNodeSpecificRefusalIsRetriedElsewhere(t *testing.T) {
 	t.Parallel()
 	for name, wrong := range map[string]http.HandlerFunc{
 		"token":      refuses(http.StatusUnauthorized, "unauthenticated"),

@@ -83,7 +83,7 @@ func TestTekuGetsOneSecondImport(t *testing.T) {
 	})
 }
 
-func TestSecondImport(t *testing.T) {
+func TestSecondImportAvoidsDuties(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		prepare func(*attestingLoader)

@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
-func TestScheduleAsClientsAnswer(t *testing.T) {
+func TestForkScheduleIsReadFromEachClient(t *testing.T) {
 	t.Parallel()
 	const unread = -1
 	for body, want := range map[string]int64{
@@ -50,7 +50,7 @@ func (c *scheduledClient) gloasEpoch(ctx context.Context) (int64, error) {
 	return c.epoch, ctx.Err()
 }
 
-func TestScheduleIsReportedAndOutlastsAFailedRequest(t *testing.T) {
+func TestForkScheduleIsReportedAndOutlastsAFailure(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		l := newSteppedLoader(t, "0xa")

@@ -41,7 +41,7 @@ func TestOnlyTheChangedSettingIsWritten(t *testing.T) {
 	l.requireSettings("0xfee", "70", "hello")
 }
 
-func TestSettingsOfAnAddedKeyAreWrittenOnceWhateverTheClientReturns(t *testing.T) {
+func TestSettingsOfAnAddedKeyAreWrittenOnce(t *testing.T) {
 	t.Parallel()
 	l := newConfiguredLoader(t, "0xa")
 	l.client.defaults = [settingCount]string{"0xfee", "60", "hello"}
@@ -55,7 +55,7 @@ func TestSettingsOfAnAddedKeyAreWrittenOnceWhateverTheClientReturns(t *testing.T
 	require.ElementsMatch(t, []string{"set 0xa fee recipient", "set 0xa graffiti"}, l.steps(100))
 }
 
-func TestOnlyARefusedRegistrationWritesTheSettingsAgain(t *testing.T) {
+func TestSettingsAreRewrittenAfterARefusedRegistration(t *testing.T) {
 	t.Parallel()
 	l := newConfiguredLoader(t, "0xa", "0xb")
 	l.steps(1)
@@ -71,7 +71,7 @@ func TestOnlyARefusedRegistrationWritesTheSettingsAgain(t *testing.T) {
 	}
 }
 
-func TestDefaultFeeRecipientIsWrittenBeforeTheFirstGraffiti(t *testing.T) {
+func TestFeeRecipientIsWrittenBeforeTheGraffiti(t *testing.T) {
 	t.Parallel()
 	l := newSteppedLoader(t, "0xa")
 	l.client.defaults[feeRecipient] = "0xfee"
@@ -198,7 +198,7 @@ func (l *steppedLoader) notReadyForClient() string {
 	return l.notReady()
 }
 
-func TestRefusedSettingsAreOnlyWarningsAndAreRetriedSparingly(t *testing.T) {
+func TestRefusedSettingsWarnAndAreRetriedRarely(t *testing.T) {
 	t.Parallel()
 	l := newConfiguredLoader(t, numberedKeys(maxKeysPerRound+50)...)
 	l.client.failCalls(&statusError{http.StatusNotFound, "no such route"}, "gas limit", "graffiti")

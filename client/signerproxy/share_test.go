@@ -60,7 +60,7 @@ func TestOutageRemovesNothingAndRestoresKeys(t *testing.T) {
 	p.awaitKeys("0xa")
 }
 
-func TestBadDays(t *testing.T) {
+func TestClientFaultsAreReportedInReadiness(t *testing.T) {
 	t.Parallel()
 	for reason, spoil := range map[string]func(*pod){
 		"403: .*value is invalid .*--keymanager-token-file": func(p *pod) { p.client.token = "other" },
@@ -152,7 +152,7 @@ func TestHooksWaitUntilThePodIsCovered(t *testing.T) {
 		[]string{<-answers, <-answers})
 }
 
-func TestClientThatPolls(t *testing.T) {
+func TestClientWithoutKeymanagerPollsItsShare(t *testing.T) {
 	t.Parallel()
 	p := newPod(t, "0xa")
 	p.config.Share.KeymanagerURL = ""

@@ -43,7 +43,7 @@ func startWithKeepAlive(t *testing.T) *keepAliveNode {
 	return n
 }
 
-func TestNextNodeHasAConnectionAndTheTokenBeforeItIsNeeded(t *testing.T) {
+func TestStandbyNodeIsConnectedInAdvance(t *testing.T) {
 	t.Parallel()
 	first := startWithKeepAlive(t)
 	second := startWithKeepAlive(t)

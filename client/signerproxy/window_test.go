@@ -38,7 +38,7 @@ func offer(t *testing.T, w *congestionWindow, count int, within time.Duration, a
 	return int(inTime.Load())
 }
 
-func TestOverloadedNodeKeepsItsRateAndBurstsPassAfterwards(t *testing.T) {
+func TestOverloadedNodeKeepsItsRate(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		const perSecond = 200
@@ -58,7 +58,7 @@ func TestOverloadedNodeKeepsItsRateAndBurstsPassAfterwards(t *testing.T) {
 	})
 }
 
-func TestWindowOpensAgainAfterAnElection(t *testing.T) {
+func TestRequestWindowReopensAfterAnElection(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		elected := time.Now().Add(1300 * time.Millisecond)

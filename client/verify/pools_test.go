@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-func TestKeysThatOthersPayFor(t *testing.T) {
+func TestThirdPartyDepositsOfPoolsAreVerified(t *testing.T) {
 	t.Parallel()
 	secret := clienttest.Start(t, 1).Key(0)
 	fork := [4]byte{1}

@@ -79,7 +79,7 @@ func (s *scene) requireMatch(cfg Config) {
 	require.Equal(s.t, 3, report.Events)
 }
 
-func TestRangeShrinksAndGrowsAgain(t *testing.T) {
+func TestBlockRangeShrinksAndGrowsAgain(t *testing.T) {
 	t.Parallel()
 	s := prepare(t)
 	s.chain.Head = 200_000

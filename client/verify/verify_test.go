@@ -65,7 +65,7 @@ func kinds(r *Report) []Kind {
 	return slices.Compact(list)
 }
 
-func TestNoDifferences(t *testing.T) {
+func TestMatchingDepositsHaveNoDifferences(t *testing.T) {
 	t.Parallel()
 	r := prepare(t).run()
 	require.Empty(t, r.Differences)
@@ -93,7 +93,7 @@ func onFirstPayment(change func(*clienttest.Payment)) func(*scene) {
 	return func(s *scene) { change(&s.chain.Payments[0]) }
 }
 
-func TestDifferences(t *testing.T) {
+func TestDoubleDepositAndOtherDifferencesAreFound(t *testing.T) {
 	t.Parallel()
 	stranger := common.HexToAddress("0x1111111111111111111111111111111111111111")
 	again := func(from common.Address, nonce uint64) func(*scene) {
@@ -162,7 +162,7 @@ func TestDifferences(t *testing.T) {
 }
 
 // Events that the cluster has not seen yet are not differences.
-func TestPendingDeposits(t *testing.T) {
+func TestPendingDepositsAreNoDifference(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*scene){
 		"mined and not reported": onFirst(func(d *wire.Deposit) {
@@ -255,7 +255,7 @@ func TestUnreliableExecutionClient(t *testing.T) {
 	}
 }
 
-func TestBounds(t *testing.T) {
+func TestVerifyHonorsBlockLimitsAndStartBlock(t *testing.T) {
 	t.Parallel()
 	s := prepare(t)
 	s.chain.MostBlocks = 7 // and halve until it fits
@@ -393,7 +393,7 @@ func TestDepositOnAnotherChain(t *testing.T) {
 	require.Equal(t, []Kind{NotOnChain, PaidTwice, Unexplained}, kinds(s.run()))
 }
 
-func TestCancelled(t *testing.T) {
+func TestVerifyEndsWithItsContext(t *testing.T) {
 	t.Parallel()
 	s := prepare(t)
 	s.chain.Payments = s.chain.Payments[:2]

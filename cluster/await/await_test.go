@@ -16,7 +16,7 @@ var (
 	errBroken = errors.New("broken")
 )
 
-func TestUntil(t *testing.T) {
+func TestUntilPollsItsCondition(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		check func(looks int) (bool, error)

@@ -203,7 +203,7 @@ func TestEveryAttentionItemFiresItsAlert(t *testing.T) {
 	requireAlertCasesWith(t, []byte(rules), []*alertCase{s})
 }
 
-// These series are written by hand. TestAlertsOfRealNodes uses those of real nodes.
+// These series are written by hand. TestAlertsFireForRealNodes uses those of real nodes.
 func TestAlertsFireInPrometheus(t *testing.T) {
 	t.Parallel()
 	scenes := []*alertCase{

@@ -30,10 +30,10 @@ import (
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
-// TestAlertsOfRealNodes causes one fault after another in a cluster of real processes. After each,
-// it scrapes the nodes and has promtool evaluate the chart's rules as if they had exported these
-// values for over an hour.
-func TestAlertsOfRealNodes(t *testing.T) {
+// TestAlertsFireForRealNodes causes one fault after another in a cluster of real processes. After
+// each, it scrapes the nodes and has promtool evaluate the chart's rules as if they had exported
+// these values for over an hour.
+func TestAlertsFireForRealNodes(t *testing.T) {
 	t.Parallel()
 	c := startScrapedCluster(t)
 	c.awaitItems()

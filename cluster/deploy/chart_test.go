@@ -31,7 +31,7 @@ func valueSets() map[string][]string {
 	return map[string][]string{"defaults": nil, "everything": {"-f", everything}}
 }
 
-func TestLint(t *testing.T) {
+func TestChartPassesHelmLint(t *testing.T) {
 	t.Parallel()
 	for name, values := range valueSets() {
 		t.Run(name, func(t *testing.T) {
@@ -205,7 +205,7 @@ func TestJobDoesNotCreateSecretsOfTheOperator(t *testing.T) {
 	require.NotContains(t, strings.Join(managed, " "), "--given", "cert-manager creates it")
 }
 
-func TestStatefulSet(t *testing.T) {
+func TestStatefulSetHasSafeSettings(t *testing.T) {
 	t.Parallel()
 	for name, values := range valueSets() {
 		t.Run(name, func(t *testing.T) {
@@ -260,7 +260,7 @@ func TestHeapLimitIsNineTenthsOfTheContainers(t *testing.T) {
 	}
 }
 
-func TestServices(t *testing.T) {
+func TestServicesSelectTheRightPods(t *testing.T) {
 	t.Parallel()
 	objects, _ := rendered(t)
 	pod := only[appsv1.StatefulSet](t, objects, "StatefulSet").Spec.Template.Labels

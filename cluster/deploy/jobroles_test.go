@@ -62,7 +62,7 @@ func TestJobsMayDoOnlyWhatTheirWorkNeeds(t *testing.T) {
 	}
 }
 
-func TestJobThatOnlyCopiesTheCAIsGivenNoSecretsToCreate(t *testing.T) {
+func TestCACopyJobCreatesNoOtherSecrets(t *testing.T) {
 	t.Parallel()
 	objects, _ := rendered(t, "--set", "backendTLSPolicy.enabled=true,initJob.enabled=false")
 	args := templates(t, objects)[job(t, objects)].Spec.Containers[0].Args

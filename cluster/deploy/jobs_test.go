@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
-func TestDemandsOfThePlatformReachEveryPod(t *testing.T) {
+func TestPlatformSettingsReachEveryPod(t *testing.T) {
 	t.Parallel()
 	objects, _ := rendered(t, "--set", "podLabels.team=a,podAnnotations.note=b,"+
 		"resources.limits.cpu=2,resources.requests.ephemeral-storage=1Gi,networkPolicy.egress[0].ports[0].port=6443")
@@ -85,7 +85,7 @@ func TestNullKeepsALabelOrAnnotationFromTheJobs(t *testing.T) {
 }
 
 // Helm drops a null from a parent chart's values, so the manual's advice must work there.
-func TestManualKeepsAnAnnotationFromTheJobsOfADependency(t *testing.T) {
+func TestJobAnnotationCanBeRemovedInADependency(t *testing.T) {
 	t.Parallel()
 	const inject = "vault.hashicorp.com/agent-inject"
 	values := adviceForJobs(t)
@@ -127,7 +127,7 @@ func TestRenderedJobVanishesAndIsRenamedWithItsPod(t *testing.T) {
 	}
 }
 
-func TestMeshPortsAreOpenToThoseWhoMayCall(t *testing.T) {
+func TestMeshPortsAreOpenToAllowedCallers(t *testing.T) {
 	t.Parallel()
 	objects, _ := rendered(t, "-f", everything)
 	policy := of[networkingv1.NetworkPolicy](t, objects, "NetworkPolicy")[0].Spec

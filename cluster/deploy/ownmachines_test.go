@@ -23,9 +23,9 @@ import (
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
-// TestOwnMachinesFromNothingToAlerts runs the manual's commands, and has promtool evaluate the
+// TestManualForOwnMachinesWorks runs the manual's commands, and has promtool evaluate the
 // plain rules for what the nodes export.
-func TestOwnMachinesFromNothingToAlerts(t *testing.T) {
+func TestManualForOwnMachinesWorks(t *testing.T) {
 	t.Parallel()
 	steps := codeBlocks(t, "operate/operations.md", "Start a cluster on your own machines")
 	require.Len(t, steps, 5, "certificates, server, seed, key, proxy")

@@ -23,7 +23,7 @@ func plainRules(t *testing.T) []byte {
 	return text
 }
 
-func TestPlainRulesHaveTheChartsAlertsWithoutLabelsOfKubernetes(t *testing.T) {
+func TestPlainRulesMatchTheChartsAlerts(t *testing.T) {
 	t.Parallel()
 	out, err := run(t, nil, programs.Path(t, "promtool"), "check", "rules", "--lint-fatal", plainRulesFile)
 	require.NoError(t, err, out)

@@ -71,7 +71,7 @@ func TestValuesThatAcceptedNullKeepADefault(t *testing.T) {
 }
 
 // Pipelines upgrade a release whenever it differs from what they render.
-func TestTemplatesUseNothingThatChangesWithEachRevision(t *testing.T) {
+func TestTemplatesAreStableAcrossRevisions(t *testing.T) {
 	t.Parallel()
 	comment := regexp.MustCompile(`(?s)/\*.*?\*/`)
 	action := regexp.MustCompile(`(?s)\{\{.*?\}\}`)

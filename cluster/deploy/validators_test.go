@@ -27,7 +27,7 @@ func kustomized(t *testing.T, path ...string) (objects []unstructured.Unstructur
 }
 
 // The start order of a validator pod's containers prevents two signers for one key.
-func TestValidators(t *testing.T) {
+func TestValidatorPodStartsItsLeaseBeforeItsClient(t *testing.T) {
 	t.Parallel()
 	for _, variant := range variants {
 		t.Run(variant, func(t *testing.T) {

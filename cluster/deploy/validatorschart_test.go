@@ -99,7 +99,7 @@ func validatorsNotes(t *testing.T, values ...string) string {
 
 // The validator client signs through its sidecar, sees no token, and runs until other pods have its
 // keys.
-func TestValidatorsChart(t *testing.T) {
+func TestValidatorsChartSignsThroughItsSidecar(t *testing.T) {
 	t.Parallel()
 	for client := range validatorClients {
 		t.Run(client, func(t *testing.T) {

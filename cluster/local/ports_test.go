@@ -160,7 +160,7 @@ func TestOverlappingPortsAreRefused(t *testing.T) { //nolint:paralleltest // see
 	require.ErrorContains(t, err, "duplicate")
 }
 
-func TestOptions(t *testing.T) {
+func TestInvalidOptionsAreRejected(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		change   func(*Options)

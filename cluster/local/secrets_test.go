@@ -106,7 +106,7 @@ func TestLostTokenIsReplaced(t *testing.T) {
 	require.True(t, found)
 }
 
-func TestKeepFile(t *testing.T) {
+func TestSecretFileIsCreatedOnce(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "folder", "secret")
 	first, err := readOrCreateFile(path, randomHex)

@@ -118,7 +118,7 @@ func requireKeys(t *testing.T, object map[string]any, want ...string) {
 	require.ElementsMatch(t, want, have)
 }
 
-func TestConsole(t *testing.T) {
+func TestConsolePrintsSteps(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
 	c := &console{out: &out}
@@ -163,7 +163,7 @@ func TestLogTailStartsAtPanic(t *testing.T) {
 	require.Equal(t, "    panic: no luck", lines[0])
 }
 
-func TestCommandLine(t *testing.T) {
+func TestCommandLineErrors(t *testing.T) {
 	t.Parallel()
 	foreign := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(foreign, "thesis"), nil, 0o600))

@@ -156,7 +156,7 @@ func bootstrapWaitReason(t *testing.T, list []*testNode) string {
 	return f.waiting
 }
 
-func TestReasonNotToBootstrap(t *testing.T) {
+func TestBootstrapSaysWhyItWaits(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		change func(list []*testNode)

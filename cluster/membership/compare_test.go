@@ -15,7 +15,7 @@ import (
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
-func TestMajorityMark(t *testing.T) {
+func TestRunningHashIsDecidedByTheMajority(t *testing.T) {
 	t.Parallel()
 	at := func(index uint64, hash string) *fsmpb.Mark { return &fsmpb.Mark{Index: index, Hash: []byte(hash)} }
 	for name, tc := range map[string]struct {
@@ -81,7 +81,7 @@ func TestNewClusterIsReadyOnlyAtItsFeatureLevel(t *testing.T) {
 	})
 }
 
-func TestNewClusterWaitsForTheFeatureLevelOfASlowInitialMember(t *testing.T) {
+func TestNewClusterWaitsForASlowMembersLevel(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		list := testNodes(t, "n1", "n2", "n3")
@@ -135,7 +135,7 @@ func TestMembersAreComparedAfterRaisingTheLevel(t *testing.T) {
 }
 
 // The last changes before a quiet time are compared too, and then the log stops growing.
-func TestEverythingIsComparedInAnIdleCluster(t *testing.T) {
+func TestRunningHashCoversAllEntriesWhenIdle(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		list := testNodes(t, "n1", "n2", "n3")
@@ -187,7 +187,7 @@ func TestFeatureLevelWaitsForAllMembers(t *testing.T) {
 	})
 }
 
-func TestNodeIsNotReadyIfMembersDifferWithoutMajority(t *testing.T) {
+func TestDivergedMembersWithoutMajorityAreNotReady(t *testing.T) {
 	t.Parallel()
 	r := &Report{}
 	r.setReason("")

@@ -82,7 +82,7 @@ func requireUnmarked(t *testing.T, list ...*testNode) {
 	}
 }
 
-func TestCopiesOfRunningMembersAreMarked(t *testing.T) {
+func TestFolderCopiesOfRunningMembersAreMarked(t *testing.T) {
 	t.Parallel()
 	withAndWithoutTLS(t, func(t *testing.T, ca *pkitest.Authority) {
 		t.Helper()
@@ -98,7 +98,7 @@ func TestCopiesOfRunningMembersAreMarked(t *testing.T) {
 	})
 }
 
-func TestCopyIsMarkedOnceItsOriginalHasRestarted(t *testing.T) {
+func TestFolderCopyIsMarkedAfterItsOriginalRestarts(t *testing.T) {
 	t.Parallel()
 	withAndWithoutTLS(t, func(t *testing.T, ca *pkitest.Authority) {
 		t.Helper()
@@ -159,7 +159,7 @@ func TestNodeThatReachedItselfIsNeverMarked(t *testing.T) {
 	})
 }
 
-func TestNodeOfAnotherClusterAtTheOldAddressMarksNothing(t *testing.T) {
+func TestForeignNodeAtTheOldAddressMarksNoCopy(t *testing.T) {
 	t.Parallel()
 	withAndWithoutTLS(t, func(t *testing.T, ca *pkitest.Authority) {
 		t.Helper()
@@ -177,7 +177,7 @@ func TestNodeOfAnotherClusterAtTheOldAddressMarksNothing(t *testing.T) {
 }
 
 // An original of an older version rejects its copy without saying who it is.
-func TestCopiesThatGetNoAnswerFormNoClusterInARollingRestart(t *testing.T) {
+func TestFolderCopiesFormNoQuorumInARollingRestart(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		originals, copies := withCopies(t, pkitest.NewAuthority(t, "members"))
@@ -207,7 +207,7 @@ func TestCopiesThatGetNoAnswerFormNoClusterInARollingRestart(t *testing.T) {
 	})
 }
 
-func TestOnlyVoterLooksForItsOriginalBeforeItStarts(t *testing.T) {
+func TestSoleVoterLooksForItsOriginalAtStart(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		original := testNodes(t, "n1")[0]
@@ -228,7 +228,7 @@ func TestOnlyVoterLooksForItsOriginalBeforeItStarts(t *testing.T) {
 	})
 }
 
-func TestOnlyVoterWaitsWhileItsOriginalMayRun(t *testing.T) {
+func TestSoleVoterWaitsWhileItsOriginalMayRun(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		original := testNodesAt(t, []string{"127.0.35.1"}, "n1")[0]

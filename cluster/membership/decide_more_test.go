@@ -17,7 +17,7 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-func TestOnlyAReplaceableMemberIsRemoved(t *testing.T) {
+func TestJoinRemovesOnlyAReplaceableMember(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		c := exampleView(func(c *leaderView) { c.config.Members = nil })
@@ -94,7 +94,7 @@ func FuzzJoinRequest(f *testing.F) {
 	})
 }
 
-func TestDescribeFailure(t *testing.T) {
+func TestDialFailuresAreDescribed(t *testing.T) {
 	t.Parallel()
 	for want, err := range map[string]error{
 		"does not answer": errors.New("anything"),
@@ -125,7 +125,7 @@ func TestDescribeFailure(t *testing.T) {
 		"it would change with each attempt")
 }
 
-func TestReport(t *testing.T) {
+func TestMembershipCheckReportsItsReason(t *testing.T) {
 	t.Parallel()
 	var r Report
 	require.False(t, r.Check().OK, "not checked yet")

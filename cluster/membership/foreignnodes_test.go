@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestJoiningNodeDoesNotFollowAForeignNodeThatAnswersFirst(t *testing.T) {
+func TestJoinIgnoresAForeignNodeThatAnswersFirst(t *testing.T) {
 	t.Parallel()
 	rejects := joinAnswer{Verdict: verdictOtherCluster, ClusterID: "b"}
 	invites := joinAnswer{Verdict: verdictInvited, ClusterID: "b"}

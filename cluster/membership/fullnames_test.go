@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestOnlyASilentNodeCanTurnOutToBeAWildcard(t *testing.T) {
+func TestDNSWildcardIsSuspectedOnlyOfASilentNode(t *testing.T) {
 	t.Parallel()
 	verdict := func(resolver Resolver, failure error) error {
 		p := &peerProtocol{resolver: resolver, initialMembers: []Peer{{Raft: "ks-0.peers:1"}}}
@@ -23,7 +23,7 @@ func TestOnlyASilentNodeCanTurnOutToBeAWildcard(t *testing.T) {
 	require.ErrorIs(t, verdict(nil, errSilent), errSilent)
 }
 
-func TestFounderThatNeverUsesTheSearchListProvesNothingAboutIt(t *testing.T) {
+func TestDNSSearchListIsNotJudgedIfUnused(t *testing.T) {
 	t.Parallel()
 	for host, proves := range map[string]bool{
 		"ks-0.peers": true, "ks-0.peers.": false, "192.0.2.1": false,
@@ -48,7 +48,7 @@ func (d partialDNS) LookupNetIP(ctx context.Context, network, host string) ([]ne
 	return addresses, err
 }
 
-func TestFailedLookupProvesNothingAboutTheSearchList(t *testing.T) {
+func TestDNSSearchListIsNotJudgedByAFailedLookup(t *testing.T) {
 	t.Parallel()
 	dns := wildcardDNS{"ks-0.peers.": "192.0.2.1"}
 	for failing, proves := range map[string]bool{"ks-0.peers.": false, "ks-0.peers": false, "ks-1.peers": true} {

@@ -56,7 +56,7 @@ func TestNodeWithoutItsDiskJoinsAgain(t *testing.T) {
 	}
 }
 
-func TestMembersStayAfterLossOfTheQuorum(t *testing.T) {
+func TestMembersStayAfterQuorumLoss(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		list := testNodes(t, "n1", "n2", "n3")
@@ -151,7 +151,7 @@ func TestNextLeaderCompletesJoin(t *testing.T) {
 	}
 }
 
-func TestNodeRemovedWhileDownReportsItAndCausesNoElections(t *testing.T) {
+func TestRemovedNodeReportsItAndCausesNoElections(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		list := testNodes(t, "n1", "n2", "n3", "n4")
@@ -268,7 +268,7 @@ func TestClusterGrowsAndShrinksDuringWrites(t *testing.T) {
 	})
 }
 
-func TestNodeOutsideThePatternOrWithoutCertificateCannotJoin(t *testing.T) {
+func TestJoinNeedsAMatchingNameAndCertificate(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		list, scale := reserveReplicas(t, 3, 5)

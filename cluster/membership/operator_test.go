@@ -74,8 +74,8 @@ func TestOperatorAddsAndRemovesNodeOfAnyName(t *testing.T) {
 				require.ErrorIs(t, p.cluster.Remove(t.Context(), alice(), id, false), node.ErrNotLeader)
 			}
 		}
-		// Four tolerate no more failures than three, so this needs no force. It leads, so it first
-		// transfers leadership.
+		// Four voters tolerate no more failures than three, so this removal needs no force. The
+		// member is the leader, so it first transfers leadership.
 		eventually(t, "it is removed", func() bool {
 			for _, p := range list { // on a busy machine, west can lead again
 				if p.node.Status().IsLeader && p.cluster.Remove(t.Context(), alice(), id, false) == nil {
@@ -162,7 +162,7 @@ func TestForcedRemovalNeverLosesTheQuorum(t *testing.T) {
 		require.NoError(t, l.cluster.Remove(t.Context(), alice(), removed, false))
 		requireMembers(t, l, rest[0])
 		eventually(t, "all are known to answer", func() bool { return len(silentOf(l)) == 0 })
-		// Two tolerate no more failures than one.
+		// Two voters tolerate no more failures than one, so this removal needs no force.
 		require.NoError(t, l.cluster.Remove(t.Context(), alice(), answers, false))
 		require.Equal(t, []string{l.node.ID()}, l.voters())
 		requireMembershipError(t, l.cluster.Remove(t.Context(), alice(), l.node.ID(), true),

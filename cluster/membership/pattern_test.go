@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestPattern(t *testing.T) {
+func TestPeerPatternMatchesFurtherOrdinals(t *testing.T) {
 	t.Parallel()
 	pods := "ks-0=ks-0.peers.ns.svc:1 ks-1=ks-1.peers.ns.svc:1"
 	for name, tc := range map[string]struct {

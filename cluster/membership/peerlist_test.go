@@ -20,7 +20,7 @@ func removeMember(t *testing.T, p *testNode, list ...*testNode) {
 	p.down()
 }
 
-func TestOutdatedPeersAreNamedAndTheAdviceCuresALostDisk(t *testing.T) {
+func TestOutdatedPeersAreReportedWithARemedy(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		list := testNodes(t, "first", "east", "south", "west")

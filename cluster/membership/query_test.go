@@ -32,7 +32,7 @@ func (p *testNode) awaitMissedRestore() {
 	eventually(p.t, p.name+" hears of the restore", func() bool { return p.node.MissedRestore() != nil })
 }
 
-func TestOldMemberHearsOfRecoveryAndRemembersIt(t *testing.T) {
+func TestOldMemberLearnsOfARecovery(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		list := testNodes(t, "n1", "n2", "n3")
@@ -110,7 +110,7 @@ func startFakeMember(t *testing.T, identity string) string {
 	return link.Advertised()
 }
 
-func TestWhoseRestoreCounts(t *testing.T) {
+func TestReportedRestoreCountsOnlyFromOwnCluster(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		list := testNodes(t, "n1")

@@ -30,10 +30,10 @@ func (d wildcardDNS) LookupNetIP(_ context.Context, _, host string) ([]netip.Add
 	return []netip.Addr{netip.MustParseAddr("192.0.2.99")}, nil
 }
 
-func TestWildcardInTheSearchListIsNoMember(t *testing.T) {
+func TestDNSWildcardIsNoMember(t *testing.T) {
 	t.Parallel()
-	// initial members have their records under this suffix. Without a final dot, they need the
-	// search list.
+	// initialMembers adds DNS records for the initial members under this suffix. Without a final
+	// dot, their names need the search list.
 	initialMembers := func(suffix string, more wildcardDNS) wildcardDNS {
 		for i := range 3 {
 			more[fmt.Sprintf("ks-%d.%s", i, suffix)] = fmt.Sprintf("192.0.2.%d", i)

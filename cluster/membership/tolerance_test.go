@@ -38,7 +38,7 @@ func (p *testNode) awaitTolerance(want int) {
 	eventually(p.t, "the tolerance on "+p.name, func() bool { return p.node.Status().FailureTolerance() == want })
 }
 
-func TestFollowersThatCannotReachEachOtherTolerateNoFailure(t *testing.T) {
+func TestFailureToleranceCountsLinksBetweenFollowers(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		l, followers := wiredCluster(t, "n1", "n2", "n3")
@@ -118,7 +118,7 @@ func TestRollingRestartBreaksNoLinkAndRemovesNobody(t *testing.T) {
 
 // A member that has just started reaches nobody yet. If that counted, the tolerance would be 0
 // already, and any removal would pass.
-func TestRemovalRightAfterARestartIsJudgedByWhatLasts(t *testing.T) {
+func TestRemovalAfterARestartKeepsFailureTolerance(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		l, followers := wiredCluster(t, "n1", "n2", "n3")

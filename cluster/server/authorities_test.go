@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node/pki/pkitest"
 )
 
-func TestUnsuitableAuthoritiesStopOnlyNewClusters(t *testing.T) {
+func TestUnsuitableCAsStopOnlyNewClusters(t *testing.T) {
 	t.Parallel()
 	hosts := []string{"127.0.0.1"}
 	root := pkitest.NewAuthority(t, "company")

@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 )
 
-func TestMembersJudgeTokensByCurrentState(t *testing.T) {
+func TestMembersCheckTokensAgainstCurrentState(t *testing.T) {
 	t.Parallel()
 	list := testServers(t, "a", "b", "c")
 	for _, s := range list {

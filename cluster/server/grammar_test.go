@@ -56,7 +56,7 @@ func TestGrammarEveryResultHasJSON(t *testing.T) {
 		[]string{"keysteward backup", "keysteward hold", "keysteward server", "keysteward signer-proxy"}, without)
 }
 
-func TestGrammarWhatCanBeAddedIsListedWithoutAParent(t *testing.T) {
+func TestGrammarListsWorkWithoutAParent(t *testing.T) {
 	t.Parallel()
 	for _, cmd := range allBelow(wholeProgram()) {
 		if slices.Contains([]string{"add", "create", "register", "join", "delete", "list"}, cmd.Name()) {
@@ -106,7 +106,7 @@ func TestGrammarHelpHasAnExampleAndOwnFlagsFirst(t *testing.T) {
 	}
 }
 
-func TestGrammarHelpShowsTrueAndFalseOnlyForFlagsThatAreOn(t *testing.T) {
+func TestGrammarHelpShowsOnlyTrueDefaults(t *testing.T) {
 	t.Parallel()
 	for _, cmd := range allBelow(wholeProgram()) {
 		for line := range strings.Lines(cmd.UsageString()) {

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestStatusNamesTheInitialMemberThatANewClusterWaitsFor(t *testing.T) {
+func TestStatusNamesAMissingInitialMember(t *testing.T) {
 	t.Parallel()
 	servers := testServers(t, "n1", "n2")
 	first := servers[0]

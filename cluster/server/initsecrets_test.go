@@ -37,7 +37,7 @@ func initSecretsWithoutPermissions(t *testing.T, flags string) (kinds []string, 
 	return kinds, stderr
 }
 
-func TestInitSecretsRejectsIncompleteFlagsBeforeItAsksKubernetes(t *testing.T) {
+func TestInitSecretsRejectsIncompleteFlags(t *testing.T) {
 	t.Parallel()
 	for flags, says := range map[string]string{
 		"":                 "no Secrets wanted",
@@ -51,7 +51,7 @@ func TestInitSecretsRejectsIncompleteFlagsBeforeItAsksKubernetes(t *testing.T) {
 	}
 }
 
-func TestInitSecretsDoesOnlyWhatItsFlagsNameAndReportsEachFailure(t *testing.T) {
+func TestInitSecretsDoesOnlyWhatItsFlagsName(t *testing.T) {
 	t.Parallel()
 	for flags, want := range map[string][]string{
 		"--kek=k":                                 {"secrets"},

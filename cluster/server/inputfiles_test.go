@@ -217,7 +217,7 @@ func (b *fileBench) run(in input, content string) string {
 // detector, as those of package cli do.
 //
 //nolint:paralleltest // replaces the process's standard error
-func TestInputFiles(t *testing.T) {
+func TestInputFilesAreReadInEveryEncoding(t *testing.T) {
 	b := newFileBench(t)
 	broken := texttest.Broken()
 	tested := make(map[string]bool)

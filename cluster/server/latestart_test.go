@@ -23,7 +23,7 @@ func requireRestart(t *testing.T, flags []string, says string) {
 	require.Equal(t, cli.ExitFailure, code, stderr)
 }
 
-func TestLateFileIsNotFinal(t *testing.T) {
+func TestStartCanBeRetriedForALateFile(t *testing.T) {
 	t.Parallel()
 	service := porttest.Reserve(t).String()
 	for _, line := range []string{
@@ -50,7 +50,7 @@ func TestLateFileIsNotFinal(t *testing.T) {
 	}
 }
 
-func TestLateSignerAddressIsNotFinal(t *testing.T) {
+func TestStartCanBeRetriedForALateSignerAddress(t *testing.T) {
 	t.Parallel()
 	other := porttest.NewServer(t, http.NotFoundHandler())
 	t.Cleanup(other.Close)
@@ -58,7 +58,7 @@ func TestLateSignerAddressIsNotFinal(t *testing.T) {
 	requireRestart(t, flags, "--signer-addr")
 }
 
-func TestLateHostNameIsNotFinal(t *testing.T) {
+func TestStartCanBeRetriedForALateHostName(t *testing.T) {
 	t.Parallel()
 	host, err := os.Hostname()
 	require.NoError(t, err)
@@ -68,7 +68,7 @@ func TestLateHostNameIsNotFinal(t *testing.T) {
 	requireRestart(t, slices.Delete(flags, name, name+2), "--peers does not include this node")
 }
 
-func TestAnswerOfBeaconNodeIsNotFinal(t *testing.T) {
+func TestStartCanBeRetriedAfterABeaconNodeMismatch(t *testing.T) {
 	t.Parallel()
 	flags, _ := flagsOf(t, "--network", "custom", "--beacon-api", minimalBeaconNode(t).URL, "--chain-id", "5")
 	requireRestart(t, flags, "but the beacon node answers")

@@ -125,7 +125,7 @@ func TestNetworksWithoutOpenDepositsWarn(t *testing.T) {
 	require.NotContains(t, warnings("hoodi"), "network")
 }
 
-func TestResetStopsTheClusterUntilTheRecordIsCorrected(t *testing.T) {
+func TestChainResetStopsTheClusterUntilSetNetwork(t *testing.T) {
 	t.Parallel()
 	for name, keepsFile := range map[string]bool{"with network.json": true, "without network.json": false} {
 		t.Run(name, func(t *testing.T) {
@@ -204,7 +204,7 @@ func TestOnlyGivenParametersDecideReadiness(t *testing.T) {
 	require.Equal(t, "an unknown network", fsm.DescribeNetwork(learned))
 }
 
-func TestStartIndexesNeedNoExecutionClientIfGenesisValidatorsAreSearched(t *testing.T) {
+func TestStartIndexesNeedOnlyABeaconNodeForGenesis(t *testing.T) {
 	t.Parallel()
 	config := func(network, index string, hasBeaconNode bool) (deposits.Config, error) {
 		return parseOptions(t, "--network", network, "--seed-start-indexes", index).deposits.config(hasBeaconNode)

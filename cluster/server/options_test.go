@@ -329,7 +329,7 @@ func TestServerRejectsUnusableCertificates(t *testing.T) {
 	}
 }
 
-func TestAllowedConnections(t *testing.T) {
+func TestConnectionLimitFollowsTheFileLimit(t *testing.T) {
 	t.Parallel()
 	for files, want := range map[uint64]int{
 		0:          16,

@@ -24,7 +24,7 @@ func TestCustomNetworkWithoutParametersHasNoIdentity(t *testing.T) {
 	require.Zero(t, learned.GetChainId())
 }
 
-func TestBeaconNodeIsComparedWithNoRootWhileTheGenesisIsUnknown(t *testing.T) {
+func TestUnknownGenesisGivesNoRootToCompare(t *testing.T) {
 	t.Parallel()
 	o := customNetworkWith(t, "--beacon-api=http://127.0.0.1:1", "--chain-id=32382",
 		"--fork-version=0x10000038",
@@ -34,7 +34,7 @@ func TestBeaconNodeIsComparedWithNoRootWhileTheGenesisIsUnknown(t *testing.T) {
 	require.Zero(t, config.Network.GenesisValidatorsRoot)
 }
 
-func TestBeaconNodeIsComparedWithNoRootFromInvalidFlags(t *testing.T) {
+func TestInvalidFlagsGiveNoRootToCompare(t *testing.T) {
 	t.Parallel()
 	for genesisTime, isValid := range map[string]bool{"1": true, "0": false} {
 		o := customNetworkWith(t, "--beacon-api=http://127.0.0.1:1", "--chain-id=32382",

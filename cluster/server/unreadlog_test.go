@@ -41,7 +41,7 @@ func startCommand(ctx context.Context, args ...string) <-chan int {
 }
 
 //nolint:paralleltest // replaces os.Stderr
-func TestServicesWorkAndExitWhileNobodyReadsTheirLog(t *testing.T) {
+func TestServicesWorkWhileTheirLogIsUnread(t *testing.T) {
 	stderr := os.Stderr
 	os.Stderr = fullPipe(t)
 	t.Cleanup(func() { os.Stderr = stderr })

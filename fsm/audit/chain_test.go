@@ -71,9 +71,9 @@ func verify(anchor, head Head, list []Record) error {
 	return nil
 }
 
-// TestTamperingIsFound changes a valid chain: a field, or a record that is dropped,
+// TestAuditChainDetectsTampering changes a valid chain: a field, or a record that is dropped,
 // duplicated, inserted or moved.
-func TestTamperingIsFound(t *testing.T) {
+func TestAuditChainDetectsTampering(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		anchor := Head{}
@@ -144,7 +144,7 @@ func tamper(t *rapid.T, r Record) Record {
 	return r
 }
 
-func TestAnchors(t *testing.T) {
+func TestAuditChainChecksAnchors(t *testing.T) {
 	t.Parallel()
 	list := []Record{{Seq: 5, Action: "a"}, {Seq: 6, Action: "b"}, {Seq: 9, Action: "c"}}
 	anchor := Head{Seq: 4, Hash: bytes.Repeat([]byte{4}, 32)}
@@ -167,7 +167,7 @@ func TestAnchors(t *testing.T) {
 	require.ErrorIs(t, NewChain(Head{}).Next(Record{Seq: 1, Version: Version + 1}), ErrVersion)
 }
 
-func TestHeadsAsText(t *testing.T) {
+func TestAuditHeadIsParsedAndPrinted(t *testing.T) {
 	t.Parallel()
 	h := Head{Seq: 12, Hash: bytes.Repeat([]byte{0xab}, 32)}
 	again, err := ParseHead(h.String())
@@ -191,8 +191,8 @@ func TestHeadsAsText(t *testing.T) {
 	require.JSONEq(t, `{"seq":0,"hash":""}`, string(text))
 }
 
-// TestEveryFieldIsCovered changes each field of a record and of its caller.
-func TestEveryFieldIsCovered(t *testing.T) {
+// TestAuditHashCoversEveryField changes each field of a record and of its caller.
+func TestAuditHashCoversEveryField(t *testing.T) {
 	t.Parallel()
 	for version := range uint32(Version + 1) {
 		list := []Record{{Seq: 1, Action: "a"}, {

@@ -36,7 +36,7 @@ func readAll(data []byte) (lines []Line, err error) {
 	return lines, nil
 }
 
-func TestLinesComeBack(t *testing.T) {
+func TestLinesRoundTrip(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		var want []Line
@@ -56,7 +56,7 @@ func TestLinesComeBack(t *testing.T) {
 	})
 }
 
-func TestLinesThatAreNone(t *testing.T) {
+func TestInvalidLinesAreRejected(t *testing.T) {
 	t.Parallel()
 	good := string(bytes.TrimSuffix(encode(t, Line{Record: &Record{Seq: 1, Action: "a"}}), []byte("\n")))
 	_, err := ParseLine([]byte(good))

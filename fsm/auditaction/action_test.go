@@ -26,7 +26,7 @@ func TestUnknownActionIsPlainAndShownByItsName(t *testing.T) {
 }
 
 // Restores decide by this class, also when a member replays its log.
-func TestOnlyTheseActionsAreProgress(t *testing.T) {
+func TestProgressClassHasAFixedListOfActions(t *testing.T) {
 	t.Parallel()
 	var progress []string
 	for name, action := range declared {

@@ -117,9 +117,9 @@ type version struct {
 	words map[string]word
 }
 
-// TestVersions changes a table at random and compares it, and every earlier version of it,
-// with maps.
-func TestVersions(t *testing.T) {
+// TestOldVersionsOfATableNeverChange changes a table at random and compares it, and every earlier
+// version of it, with maps.
+func TestOldVersionsOfATableNeverChange(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		db := newWords(t)
@@ -146,8 +146,8 @@ func TestVersions(t *testing.T) {
 	})
 }
 
-// TestAppend fills empty tables, also out of order, and then changes them.
-func TestAppend(t *testing.T) {
+// TestAppendFillsAnEmptyTable fills empty tables, also out of order, and then changes them.
+func TestAppendFillsAnEmptyTable(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		db := newWords(t)
@@ -184,7 +184,7 @@ func TestAppend(t *testing.T) {
 }
 
 // If rows have the same key in an index, the last one is in it, as after inserting them.
-func TestAppendSharedKey(t *testing.T) {
+func TestAppendIndexesTheLastRowOfAKey(t *testing.T) {
 	t.Parallel()
 	schema := wordSchema()
 	schema.Tables["words"].Indexes["rank"].Indexer = byField(func(w *word) (string, bool) { return w.rank, true })
@@ -217,7 +217,7 @@ func alter(t *rapid.T, txn *Txn, words map[string]word) {
 }
 
 // An iteration does not see changes that are made during it.
-func TestChangesWhileIterating(t *testing.T) {
+func TestIterationIgnoresConcurrentChanges(t *testing.T) {
 	t.Parallel()
 	db := newWords(t)
 	txn := db.Txn(true)
@@ -247,7 +247,7 @@ func closed(ch <-chan struct{}) bool {
 	}
 }
 
-func TestWatch(t *testing.T) {
+func TestWatchFiresOnCommit(t *testing.T) {
 	t.Parallel()
 	db := newWords(t)
 	view := db.Txn(false)
@@ -284,7 +284,7 @@ func TestWatch(t *testing.T) {
 	require.False(t, closed(row))
 }
 
-func TestMistakes(t *testing.T) {
+func TestMisuseIsDetected(t *testing.T) {
 	t.Parallel()
 	db := newWords(t)
 	txn := db.Txn(true)
@@ -300,8 +300,8 @@ func TestMistakes(t *testing.T) {
 	require.Panics(t, func() { _ = db.Txn(false).Insert("words", &word{id: "a"}) })
 }
 
-// TestReadersBesideAWriter is for the race detector.
-func TestReadersBesideAWriter(t *testing.T) {
+// This test relies on the race detector.
+func TestReadersDoNotRaceWithAWriter(t *testing.T) {
 	t.Parallel()
 	db := newWords(t)
 	stop := make(chan struct{})

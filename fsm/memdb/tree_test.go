@@ -68,8 +68,9 @@ func TestTreeIsBuilt(t *testing.T) {
 	}
 }
 
-// TestTree changes trees at random, and compares them and all their clones with sets.
-func TestTree(t *testing.T) {
+// TestTreeAndItsClonesMatchSets changes trees at random, and compares them and all their clones
+// with sets.
+func TestTreeAndItsClonesMatchSets(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		const most = 4000

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestOf(t *testing.T) {
+func TestRefusalsAreRenderedAsSentences(t *testing.T) {
 	t.Parallel()
 	for detail, want := range map[string]string{
 		"fence-outdated fence=3 pod=ns/a current=4": "the allocation of pod ns/a has fence 4, not 3",

@@ -28,7 +28,7 @@ import (
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
-func TestEveryRecordOnceInOrder(t *testing.T) {
+func TestRecordsAreWrittenOnceInOrder(t *testing.T) {
 	t.Parallel()
 	s := newStage(t)
 	s.change(2*batchRecords + 7)
@@ -78,7 +78,7 @@ func TestIncompleteLinesAreRemoved(t *testing.T) {
 	}
 }
 
-// TestForeignFilesAreNotChanged: a wrong path in --audit-file damages no file.
+// A wrong path in --audit-file damages no file.
 func TestForeignFilesAreNotChanged(t *testing.T) {
 	t.Parallel()
 	s := newStage(t)
@@ -107,7 +107,7 @@ func TestForeignFilesAreNotChanged(t *testing.T) {
 	require.ErrorIs(t, err, ErrInUse)
 }
 
-func TestRotation(t *testing.T) {
+func TestFileRotationLosesNoRecord(t *testing.T) {
 	t.Parallel()
 	s := newStage(t)
 	s.change(3)
@@ -134,7 +134,7 @@ func TestRotation(t *testing.T) {
 	s.requireAll(1, old, older, s.path()+".3", s.path())
 }
 
-func TestGapsAreSaid(t *testing.T) {
+func TestGapsAreReported(t *testing.T) {
 	t.Parallel()
 	s := newStage(t)
 	s.change(2)
@@ -155,9 +155,9 @@ func TestGapsAreSaid(t *testing.T) {
 	require.Equal(t, s.Machine.View().AuditHead(), chain.Head())
 }
 
-// TestFileNotesAnotherHistory: after a restore, the same numbers belong to other records. The file
-// contains a note about it, and all records of the state.
-func TestFileNotesAnotherHistory(t *testing.T) {
+// After a restore, the same numbers belong to other records. The file contains a note about it, and
+// all records of the state.
+func TestFileNotesARestore(t *testing.T) {
 	t.Parallel()
 	s := newStage(t)
 	s.change(5)

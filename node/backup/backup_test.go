@@ -74,7 +74,7 @@ func readAll(in io.Reader, key *Key) ([]byte, *Header, error) {
 	return stream, h, err
 }
 
-func TestRoundTrip(t *testing.T) {
+func TestBackupRoundTrip(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{0, 1, maxChunk - 1, maxChunk, maxChunk + 1, 3*maxChunk + 5} {
 		t.Run(strconv.Itoa(n), func(t *testing.T) {
@@ -96,7 +96,7 @@ func TestRoundTrip(t *testing.T) {
 }
 
 // A file that is truncated anywhere causes ErrTruncated.
-func TestTruncated(t *testing.T) {
+func TestTruncatedBackupIsDetected(t *testing.T) {
 	t.Parallel()
 	file, _ := fileOf(t, maxChunk+100)
 	key := testKey(t, testManifest())
@@ -119,7 +119,7 @@ func TestTruncated(t *testing.T) {
 
 // A file without its last chunks but with a matching trailer is detected with the key. Without the
 // key it is not, as documented.
-func TestForgedEnd(t *testing.T) {
+func TestForgedTrailerIsDetectedWithTheKey(t *testing.T) {
 	t.Parallel()
 	file, stream := fileOf(t, 2*maxChunk)
 	first := bytes.Index(file, stream[:64]) - 4
@@ -161,7 +161,7 @@ func TestMovedChunksAreDetected(t *testing.T) {
 }
 
 // Every flipped bit is detected.
-func TestFlippedBits(t *testing.T) {
+func TestFlippedBitsAreDetected(t *testing.T) {
 	t.Parallel()
 	file, _ := fileOf(t, 5000)
 	key := testKey(t, testManifest())
@@ -200,7 +200,7 @@ func TestDamageWithoutKey(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotOurs(t *testing.T) {
+func TestForeignFilesAreRejected(t *testing.T) {
 	t.Parallel()
 	file, _ := fileOf(t, 10)
 	m := testManifest()
@@ -234,7 +234,7 @@ func TestWhatIsNotOurs(t *testing.T) {
 }
 
 // Errors of reading and writing are returned, and not reported as damage.
-func TestErrorsOfTheDisk(t *testing.T) {
+func TestDiskErrorsAreReturned(t *testing.T) {
 	t.Parallel()
 	file, _ := fileOf(t, 3*maxChunk)
 	disk := errors.New("the disk is gone")
@@ -269,7 +269,7 @@ func (d *smallDisk) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func TestWriterRefuses(t *testing.T) {
+func TestWriterRejectsInvalidManifests(t *testing.T) {
 	t.Parallel()
 	m := testManifest()
 	_, err := NewWriter(io.Discard, Key{}, m)
@@ -293,7 +293,7 @@ func TestWriterRefuses(t *testing.T) {
 	require.Error(t, err)
 }
 
-func TestNames(t *testing.T) {
+func TestBackupNamesRoundTrip(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m := testManifest()

@@ -16,7 +16,7 @@ type tripper func(*http.Request) (*http.Response, error)
 
 func (f tripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-func TestApprovalThatSucceedsAtTheLastAttemptCounts(t *testing.T) {
+func TestCSRApprovalAtTheLastAttemptCounts(t *testing.T) {
 	t.Parallel()
 	s := newScene(t)
 	s.registerText(clusterName(0), kubetest.NewSimulated(t).Start(), false)

@@ -18,9 +18,9 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
 )
 
-// TestOnKubernetes runs the controller on two real clusters, shared by concurrent subtests, and on
-// one without a signer.
-func TestOnKubernetes(t *testing.T) { //nolint:tparallel // the last subtests need the clusters exclusively
+// TestCloudsAndCSRsOnKubernetes runs the controller on two real clusters, shared by concurrent
+// subtests, and on one without a signer.
+func TestCloudsAndCSRsOnKubernetes(t *testing.T) { //nolint:tparallel // the last subtests need the clusters exclusively
 	t.Parallel()
 	kube := kubetest.StartMany(t, 2, kubetest.WithSigner())
 	mute := kubetest.Start(t)

@@ -34,8 +34,8 @@ type emco struct {
 	created int // namespaces that rsync created; their contexts stay
 }
 
-// TestWithEMCO uses a real etcd, API server and signer. rsync and monitor are fakes.
-func TestWithEMCO(t *testing.T) {
+// TestCloudsThroughEMCO uses a real etcd, API server and signer. rsync and monitor are fakes.
+func TestCloudsThroughEMCO(t *testing.T) {
 	t.Parallel()
 	kube := kubetest.Start(t, kubetest.WithSigner())
 	store := kubetest.StartEtcd(t, "http")

@@ -81,7 +81,7 @@ func testForbidden(t *testing.T, s *scene) {
 	s.register("k0", s.kube[0].UserKubeconfig(user, requesting...), true)
 	in := s.Begin()
 	in.Before = func(cmd *fsmpb.Command) bool {
-		// as if a report of the reason came after the certificate
+		// This simulates a waiting reason that is reported after the certificate.
 		for _, o := range cmd.GetObserveCertificates().GetObservations() {
 			if o.GetKind() == fsmpb.CertificateObservation_KIND_ISSUED {
 				o.Code = CodeForbidden

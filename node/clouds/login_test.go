@@ -27,7 +27,8 @@ func (s *scene) awaitHealth(code string) {
 	}, "c", "the cluster's state should be %q", code)
 }
 
-// The judge of all other tests finds each kind of broken promise.
+// testJudge proves that the judge, on which the other tests rely, detects each kind of wrong
+// kubeconfig.
 func testJudge(t *testing.T, s *scene) {
 	t.Helper()
 	s.lead()

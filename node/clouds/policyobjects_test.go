@@ -93,7 +93,7 @@ func TestChangedObjectsDoNotMatch(t *testing.T) {
 	}
 }
 
-func TestPauseAfter(t *testing.T) {
+func TestRetriesBackOff(t *testing.T) {
 	t.Parallel()
 	c := &Config{RetryMin: 500 * time.Millisecond, RetryMax: time.Minute}
 	for failures, most := range map[int]time.Duration{
@@ -146,7 +146,7 @@ func TestCSRCacheNotifiesSubscribers(t *testing.T) {
 	require.Empty(t, s.waiters)
 }
 
-func TestConfig(t *testing.T) {
+func TestInvalidConfigIsRejected(t *testing.T) {
 	t.Parallel()
 	_, err := New(Config{})
 	require.ErrorIs(t, err, ErrConfig)

@@ -22,7 +22,7 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-func TestExplain(t *testing.T) {
+func TestKubernetesErrorsAreExplained(t *testing.T) {
 	t.Parallel()
 	pods := schema.GroupResource{Resource: "pods"}
 	terminatingStatus := apierrors.NewForbidden(pods, "p", errors.New("the namespace is being terminated"))

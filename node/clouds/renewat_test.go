@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestRenewAtIsSpread(t *testing.T) {
+func TestCertificateRenewalsAreSpread(t *testing.T) {
 	t.Parallel()
 	at := make(map[time.Time]bool)
 	for _, cloud := range []string{"a", "b", "c", "d"} {

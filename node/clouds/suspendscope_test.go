@@ -8,7 +8,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestOnlyClustersThatCanHaveTokensOfPeopleAreChecked(t *testing.T) {
+func TestSuspensionChecksOnlyClustersWithPeople(t *testing.T) {
 	t.Parallel()
 	s := newScene(t)
 	s.registerText(clusterName(0), []byte(`{apiVersion: v1, kind: Config, current-context: k,

@@ -8,7 +8,7 @@ import (
 )
 
 // A plan that withdraws permissions is applied without waiting for the next retry.
-func TestChangedPlanEndsPause(t *testing.T) {
+func TestChangedPlanEndsTheBackoff(t *testing.T) {
 	t.Parallel()
 	l := &cloudTask{planChanged: make(chan struct{}, 1), wanted: 1}
 	l.planChangedLocked(1)

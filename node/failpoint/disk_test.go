@@ -77,7 +77,7 @@ func TestRequestsAreHeld(t *testing.T) {
 	require.Error(t, Folder(filepath.Join(string(f), "gone")).HoldRequests("n1"))
 }
 
-func TestClock(t *testing.T) {
+func TestClockCanBeShifted(t *testing.T) {
 	t.Parallel()
 	f := Folder(t.TempDir())
 	require.Zero(t, f.offset("n1"))

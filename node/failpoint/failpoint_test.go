@@ -20,7 +20,7 @@ func caught(t *testing.T, f Folder, n Name) int {
 	return pid
 }
 
-func TestArmedPointCatchesOne(t *testing.T) {
+func TestArmedPointFiresOnce(t *testing.T) {
 	t.Parallel()
 	f := Folder(t.TempDir())
 	f.reach("a") // nothing is armed
@@ -78,7 +78,7 @@ func TestFolderIsDeleted(t *testing.T) {
 }
 
 // The build tag selects the behavior.
-func TestReach(t *testing.T) {
+func TestReachDependsOnTheBuildTag(t *testing.T) {
 	f := Folder(t.TempDir())
 	t.Setenv(Variable, string(f))
 	require.NoError(t, f.Arm("a"))

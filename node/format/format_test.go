@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAmounts(t *testing.T) {
+func TestAmountsAreFormatted(t *testing.T) {
 	t.Parallel()
 	for wei, want := range map[int64][3]string{
 		0:        {"0", "0.00", "0.00"},
@@ -21,7 +21,7 @@ func TestAmounts(t *testing.T) {
 	require.Equal(t, "-100", Gwei(big.NewInt(-100e9)))
 }
 
-func TestCounts(t *testing.T) {
+func TestCountsArePluralized(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, []string{"0 keys", "1 key", "2 copies"},
 		[]string{Plural(0, "key"), Plural(1, "key"), Count(2, "copy", "copies")})

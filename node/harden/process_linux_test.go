@@ -10,7 +10,7 @@ import (
 )
 
 // The kernel disables core dumps and protects the memory of this process.
-func TestHarden(t *testing.T) {
+func TestHardenDisablesCoreDumps(t *testing.T) {
 	t.Parallel()
 	require.NoError(t, Process())
 	var core unix.Rlimit

@@ -27,8 +27,8 @@ func reviewerOf(t *testing.T, source string) *Reviewer {
 	return r
 }
 
-// TestReview uses a real API server and only the documented permissions.
-func TestReview(t *testing.T) {
+// TestTokenReviewOnARealAPIServer uses a real API server and only the documented permissions.
+func TestTokenReviewOnARealAPIServer(t *testing.T) {
 	t.Parallel()
 	k := kubetest.Start(t)
 	r := reviewerOf(t, k.Kubeconfig)

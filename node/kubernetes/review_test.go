@@ -22,8 +22,7 @@ import (
 
 const audience = "keysteward"
 
-// How responses of an API server are evaluated.
-func TestPodOf(t *testing.T) {
+func TestTokenReviewNamesItsPod(t *testing.T) {
 	t.Parallel()
 	good := func() authentication.TokenReviewStatus {
 		return authentication.TokenReviewStatus{

@@ -126,7 +126,7 @@ func TestGarbageIsClosed(t *testing.T) {
 }
 
 // A connection for another node is rejected, and does not block the next one for this node.
-func TestOtherTarget(t *testing.T) {
+func TestConnectionForAnotherNodeIsRejected(t *testing.T) {
 	t.Parallel()
 	k := listen(t)
 	j := &logtest.Log{}
@@ -162,7 +162,7 @@ func FuzzHello(f *testing.F) {
 	})
 }
 
-func TestHelloBounds(t *testing.T) {
+func TestHelloIsBounded(t *testing.T) {
 	t.Parallel()
 	for _, target := range []string{"", strings.Repeat("x", maxTarget+1)} {
 		_, err := encodeHello(protocolRaft, target)
@@ -176,7 +176,7 @@ func TestHelloBounds(t *testing.T) {
 }
 
 // Idle connections do not delay Close or other connections, and their number is limited.
-func TestSilentConnections(t *testing.T) {
+func TestIdleConnectionsBlockNothing(t *testing.T) {
 	t.Parallel()
 	k := listen(t)
 	var silent []net.Conn
@@ -202,7 +202,7 @@ func TestSilentConnections(t *testing.T) {
 }
 
 // The number of identified connections is limited too, also before Accept returns them.
-func TestManyConnections(t *testing.T) {
+func TestIdentifiedConnectionsAreLimited(t *testing.T) {
 	t.Parallel()
 	const surplus = 50
 	k := listen(t)

@@ -57,7 +57,7 @@ func rejectionError(t *testing.T, k *Link, config *tls.Config) error {
 	return err
 }
 
-func TestMembersProveThemselves(t *testing.T) {
+func TestMembersAuthenticateEachOther(t *testing.T) {
 	t.Parallel()
 	ca := pkitest.NewAuthority(t, "Raft CA")
 	a, _ := secured(t, ca)
@@ -84,7 +84,7 @@ func TestMembersProveThemselves(t *testing.T) {
 }
 
 // Servers reject these clients.
-func TestHandshakesThatAreRefused(t *testing.T) {
+func TestInvalidHandshakesAreRefused(t *testing.T) {
 	t.Parallel()
 	ca := pkitest.NewAuthority(t, "Raft CA")
 	apiCA := pkitest.NewAuthority(t, "API CA")
@@ -169,7 +169,7 @@ func TestHandshakesThatAreRefused(t *testing.T) {
 }
 
 // Clients reject these servers.
-func TestServersThatAreRefused(t *testing.T) {
+func TestUntrustedServersAreRefused(t *testing.T) {
 	t.Parallel()
 	ca := pkitest.NewAuthority(t, "Raft CA")
 	here := []string{"127.0.0.1"}
@@ -228,7 +228,7 @@ func TestServersThatAreRefused(t *testing.T) {
 }
 
 // Connections that never finish their handshake do not block members.
-func TestSilentHandshakes(t *testing.T) {
+func TestUnfinishedHandshakesBlockNoMember(t *testing.T) {
 	t.Parallel()
 	ca := pkitest.NewAuthority(t, "Raft CA")
 	k, j := secured(t, ca)

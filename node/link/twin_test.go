@@ -8,7 +8,7 @@ import (
 	"github.com/keysteward/keysteward/node/pki/pkitest"
 )
 
-func TestOnlyAnotherProcessWithTheSameIDIsATwin(t *testing.T) {
+func TestTwinIsAnotherProcessWithTheSameID(t *testing.T) {
 	t.Parallel()
 	const id = "n1-0a0a0a0a"
 	ca := pkitest.NewAuthority(t, "Raft CA")

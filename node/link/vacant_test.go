@@ -12,7 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
-// A copy of a data folder takes over the place of a member whose address is vacant.
+// A wrong verdict would be dangerous: a copy of a data folder takes the place of a member whose
+// address is vacant.
 func TestMemberThatDropsTheConnectionIsNotVacant(t *testing.T) {
 	t.Parallel()
 	k := rafttest.Link(t, rafttest.Address(), "", nil)

@@ -40,7 +40,7 @@ func TestRedirectIsFollowedOnlyOnTheSameServer(t *testing.T) {
 	}
 }
 
-func TestOnlyARequestWithoutCredentialsFollowsEveryRedirect(t *testing.T) {
+func TestRedirectIsFollowedFreelyWithoutCredentials(t *testing.T) {
 	t.Parallel()
 	for address, want := range map[string]int{
 		"https://a.example/":          2,

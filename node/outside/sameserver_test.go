@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestRedirectFromPort80To443IsFollowedOnlyAsAnUpgradeToTLS(t *testing.T) {
+func TestRedirectToPort443MustUpgradeToTLS(t *testing.T) {
 	t.Parallel()
 	for from, to := range map[string]string{
 		"https://a.example:80/key": "https://a.example/key",

@@ -169,7 +169,7 @@ func TestTransportRespectsRetryAfter(t *testing.T) {
 	})
 }
 
-func TestAddresses(t *testing.T) {
+func TestServiceURLsAndLoopbackAreRecognized(t *testing.T) {
 	t.Parallel()
 	for _, address := range []string{
 		"host:8545", "ws://host", "http://u:a#b@host", "http://u:12#b@host", "http://u:a/b@host",

@@ -27,7 +27,7 @@ func openPort(t *testing.T, mutual bool, issuer *pkitest.Authority, trusted bund
 	return source
 }
 
-func TestMembersAuthorityCoversCallers(t *testing.T) {
+func TestMembersCACoversCallers(t *testing.T) {
 	t.Parallel()
 	root := pkitest.NewAuthority(t, "company")
 	namesake := pkitest.NewAuthority(t, "company")

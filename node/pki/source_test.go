@@ -95,7 +95,7 @@ func (b *bench) state(wantOK bool, says string) {
 	require.Contains(b, detail, says)
 }
 
-func TestOpenRefuses(t *testing.T) {
+func TestOpenRejectsInvalidFiles(t *testing.T) {
 	t.Parallel()
 	stranger := pkitest.NewAuthority(t, "API CA")
 	for name, c := range map[string]struct {
@@ -161,7 +161,7 @@ func TestOpenRefuses(t *testing.T) {
 	}
 }
 
-func TestRotation(t *testing.T) {
+func TestCertificateRotation(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
 	first := b.serial()
@@ -237,7 +237,7 @@ func failing(t *testing.T, s *pki.Source) int {
 	return 0
 }
 
-func TestNotBetterIsNotTaken(t *testing.T) {
+func TestRotationIgnoresAWorseCertificate(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		change pkitest.Change
@@ -267,7 +267,7 @@ func TestNotBetterIsNotTaken(t *testing.T) {
 	})
 }
 
-func TestExpiry(t *testing.T) {
+func TestCertificateExpiryIsLogged(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		b := newBench(t)
@@ -293,7 +293,7 @@ func TestExpiry(t *testing.T) {
 }
 
 // A node starts with an expired certificate, which can be replaced while it runs.
-func TestOpenExpired(t *testing.T) {
+func TestExpiredCertificateAllowsAStart(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, pkitest.Expired)
 	b.state(false, "expired at")
@@ -311,7 +311,7 @@ func TestOpenExpired(t *testing.T) {
 	b.state(true, "valid until")
 }
 
-func TestMetrics(t *testing.T) {
+func TestCertificateMetrics(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
 	registry := prometheus.NewPedanticRegistry()
@@ -329,7 +329,7 @@ keysteward_tls_reloads_total{port="raft"} 0
 `), "keysteward_tls_certificates_valid", "keysteward_tls_reloads_total"))
 }
 
-func TestShared(t *testing.T) {
+func TestSharedCAsAreDetected(t *testing.T) {
 	t.Parallel()
 	a := newBench(t)
 	b := newBench(t)

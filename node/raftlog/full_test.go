@@ -71,7 +71,7 @@ func TestOpenOnFullDisk(t *testing.T) {
 }
 
 // Writers do not wait for a flush that fails repeatedly.
-func TestFlushFails(t *testing.T) {
+func TestFailedFlushBlocksNoWriter(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	require.NoError(t, open(t, dir).Close())
@@ -100,7 +100,7 @@ func TestFlushFails(t *testing.T) {
 }
 
 // The callback for failed writes is called before the store reacts to the error.
-func TestWatched(t *testing.T) {
+func TestFailedWriteCallsItsCallbackFirst(t *testing.T) {
 	t.Parallel()
 	disk := &fullDisk{FS: vfs.Default, kind: ".log"}
 	var said firstError
@@ -123,7 +123,7 @@ func TestWatched(t *testing.T) {
 }
 
 // Large batches are written in parts.
-func TestLargeBatches(t *testing.T) {
+func TestLargeBatchesAreSplit(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	s := open(t, dir)
@@ -140,7 +140,7 @@ func TestLargeBatches(t *testing.T) {
 }
 
 // A failed creation leaves no files, because the disk can be full.
-func TestNotCreated(t *testing.T) {
+func TestFailedCreationLeavesNoFiles(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	disk := &fullDisk{FS: vfs.Default, kind: ".log"}
@@ -153,7 +153,7 @@ func TestNotCreated(t *testing.T) {
 
 // A disk error that makes the store panic is not reported as damage, because operators would
 // replace the folder.
-func TestPanics(t *testing.T) {
+func TestDiskPanicIsNotReportedAsDamage(t *testing.T) {
 	t.Parallel()
 	err := catchPanic(func() error { panic(&fs.PathError{Op: "sync", Path: "x", Err: syscall.EIO}) })
 	require.ErrorIs(t, err, syscall.EIO)

@@ -22,7 +22,7 @@ func onDisk(t require.TestingT, disk vfs.FS, marks string) *Store {
 
 // After a power failure, all acknowledged entries exist and deleted ones do not, whatever part of
 // the unsynced data the disk kept.
-func TestPowerCuts(t *testing.T) {
+func TestPowerCutLosesNoAcknowledgedEntry(t *testing.T) {
 	t.Parallel()
 	marks := t.TempDir()
 	rapid.Check(t, func(t *rapid.T) {

@@ -15,7 +15,7 @@ import (
 )
 
 // After any sequence of writes, deletions and restarts, the store has the same entries as a list.
-func TestStoreIsAList(t *testing.T) {
+func TestStoreBehavesLikeAList(t *testing.T) {
 	t.Parallel()
 	root := t.TempDir()
 	rapid.Check(t, func(t *rapid.T) {
@@ -96,7 +96,7 @@ func TestStoreIsAList(t *testing.T) {
 	})
 }
 
-func TestValues(t *testing.T) {
+func TestStableValuesAndClosedStoreErrors(t *testing.T) {
 	t.Parallel()
 	s := open(t, t.TempDir())
 	_, err := s.GetUint64([]byte(KeyCurrentTerm))
@@ -111,7 +111,7 @@ func TestValues(t *testing.T) {
 }
 
 // Reading changes no files.
-func TestReadOnly(t *testing.T) {
+func TestReadOnlyStoreChangesNoFile(t *testing.T) {
 	t.Parallel()
 	dir := used(t)
 	before := files(t, dir)
@@ -142,7 +142,7 @@ func TestInterruptedCreation(t *testing.T) {
 }
 
 // A crash during a batch leaves all earlier batches, and no part of this one.
-func TestTornEnd(t *testing.T) {
+func TestTornWriteKeepsEarlierBatches(t *testing.T) {
 	t.Parallel()
 	whole := t.TempDir()
 	s := open(t, whole)
@@ -186,7 +186,7 @@ func writtenTo(t *testing.T, dir string) int {
 }
 
 // After a power failure at any write, the mark is never ahead of the entries on the disk.
-func TestMarkFollows(t *testing.T) {
+func TestMarkIsNeverAheadOfTheDisk(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	s := open(t, dir)
@@ -261,7 +261,7 @@ func (f countedFile) SyncData() error {
 	return f.File.SyncData()
 }
 
-func TestTestWriteReachesDiskAndChangesNothing(t *testing.T) {
+func TestProbeWriteReachesDiskAndChangesNothing(t *testing.T) {
 	t.Parallel()
 	dir := used(t)
 	before := content(t, dir)

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestQuotaOfOneNameIsItsOwn(t *testing.T) {
+func TestQuotaIsPerName(t *testing.T) {
 	t.Parallel()
 	q := NewQuota(10)
 	release, ok := q.Take("flood", 6)
@@ -23,7 +23,7 @@ func TestQuotaOfOneNameIsItsOwn(t *testing.T) {
 	require.Empty(t, q.used)
 }
 
-func TestSlotsOfOneNameAreItsOwn(t *testing.T) {
+func TestSlotsArePerName(t *testing.T) {
 	t.Parallel()
 	s := NewSlots(1)
 	leave, err := s.Enter(t.Context(), "flood")

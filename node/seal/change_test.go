@@ -113,7 +113,7 @@ func idOf(t *testing.T, kek KEK) string {
 }
 
 // Rotation re-encrypts all secrets with a new data key and deletes the old one.
-func TestRotateDataKey(t *testing.T) {
+func TestDataKeyRotation(t *testing.T) {
 	t.Parallel()
 	kek := kekOf(t, keyOf("a"))
 	s, v := newSolo(t, kek)
@@ -136,7 +136,7 @@ func TestRotateDataKey(t *testing.T) {
 }
 
 // A data key is rotated automatically after its maximum use or age.
-func TestAutomaticRotation(t *testing.T) {
+func TestDataKeyRotationIsAutomatic(t *testing.T) {
 	t.Parallel()
 	s, v := newSolo(t, kekOf(t, keyOf("a")))
 	require.Equal(t, 1, settle(t, s, v), "there is nothing to do")
@@ -158,7 +158,7 @@ func TestAutomaticRotation(t *testing.T) {
 	intact(t, s.View(), v)
 }
 
-func TestAddKey(t *testing.T) {
+func TestKEKIsAdded(t *testing.T) {
 	t.Parallel()
 	a := kekOf(t, keyOf("a"))
 	b := kekOf(t, keyOf("b"))
@@ -181,7 +181,7 @@ func TestAddKey(t *testing.T) {
 }
 
 // A removed key cannot decrypt later secrets, not even together with an old backup.
-func TestRemoveKey(t *testing.T) {
+func TestRemovedKEKDecryptsNoLaterSecret(t *testing.T) {
 	t.Parallel()
 	a := kekOf(t, keyOf("a"))
 	b := kekOf(t, keyOf("b"))
@@ -223,7 +223,7 @@ func TestRemoveKey(t *testing.T) {
 }
 
 // A member that has not applied a removal yet cannot encrypt for the removed key.
-func TestRemovedKeyGetsNoNewSecrets(t *testing.T) {
+func TestRemovedKEKGetsNoNewSecrets(t *testing.T) {
 	t.Parallel()
 	a := kekOf(t, keyOf("a"))
 	b := kekOf(t, keyOf("b"))
@@ -240,7 +240,7 @@ func TestRemovedKeyGetsNoNewSecrets(t *testing.T) {
 }
 
 // Concurrent changes do not revert each other.
-func TestConcurrentChanges(t *testing.T) {
+func TestConcurrentKeyringChangesAreAllKept(t *testing.T) {
 	t.Parallel()
 	a := kekOf(t, keyOf("a"))
 	b := kekOf(t, keyOf("b"))
@@ -271,7 +271,7 @@ func TestLeaderStaysUnsealedDuringChanges(t *testing.T) {
 }
 
 // If a key changes but keeps its ID, the root key is wrapped again.
-func TestRewrap(t *testing.T) {
+func TestRootKeyIsRewrappedAfterKEKRotation(t *testing.T) {
 	t.Parallel()
 	kek := &failingKEK{KEK: kekOf(t, keyOf("a")), version: "1"}
 	s, v := newSolo(t, kek)
@@ -287,7 +287,7 @@ func TestRewrap(t *testing.T) {
 	intact(t, s.View(), NewSealer(nil, kek))
 }
 
-func TestVerify(t *testing.T) {
+func TestVerifyChecksAKEK(t *testing.T) {
 	t.Parallel()
 	a := kekOf(t, keyOf("a"))
 	s, _ := newSolo(t, a)

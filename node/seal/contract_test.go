@@ -36,7 +36,7 @@ func additionalData(clusterID, id string) []byte {
 	return encodeAdditionalData("root-key", clusterID, id)
 }
 
-func TestContractOfKindsWithoutTPM(t *testing.T) {
+func TestKEKContractWithoutTPM(t *testing.T) {
 	t.Parallel()
 	for kind, c := range kindsWithoutTPM(t) {
 		t.Run(kind, func(t *testing.T) {
@@ -146,7 +146,7 @@ func bearsMany(t *testing.T, kek KEK, wrapped, root, additional []byte) {
 	require.NoError(t, g.Wait())
 }
 
-func TestDescriptionsThatNameNoKey(t *testing.T) {
+func TestInvalidKEKDescriptions(t *testing.T) {
 	t.Parallel()
 	for _, description := range []string{
 		"", "file", "file:", "passphrase:", "passphrase:" + testPhrase, "tpm:", "kms:", "vault:x", keyOf("a"),

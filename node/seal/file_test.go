@@ -88,7 +88,7 @@ func TestNoKeyFile(t *testing.T) {
 	require.NoError(t, err, "a file that appears later is read")
 }
 
-func TestKeyID(t *testing.T) {
+func TestKeyIDNeverChanges(t *testing.T) {
 	t.Parallel()
 	a, err := kekOf(t, keyOf("a")).Identify(t.Context(), testCluster)
 	require.NoError(t, err)
@@ -101,7 +101,7 @@ func TestKeyID(t *testing.T) {
 	require.Equal(t, "file:0f1e46dc07ff8a89", a.ID, "the ID of a key must never change")
 }
 
-func TestWrap(t *testing.T) {
+func TestFileKeyWrapsAndUnwraps(t *testing.T) {
 	t.Parallel()
 	kek := kekOf(t, keyOf("a"))
 	other := kekOf(t, keyOf("b"))

@@ -9,7 +9,7 @@ import (
 )
 
 // An unavailable key is reported while the node is still unsealed, with the consequence.
-func TestHealth(t *testing.T) {
+func TestUnavailableKEKIsReported(t *testing.T) {
 	t.Parallel()
 	a := &failingKEK{KEK: kekOf(t, keyOf("a"))}
 	b := kekOf(t, keyOf("b"))

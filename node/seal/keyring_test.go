@@ -40,7 +40,7 @@ func TestKeyringRoundTrip(t *testing.T) {
 	})
 }
 
-func TestCiphertextStaysInItsPlace(t *testing.T) {
+func TestCiphertextIsBoundToItsPlace(t *testing.T) {
 	t.Parallel()
 	kek := kekOf(t, keyOf("a"))
 	ring, encoded := ringOf(t, kek, testCluster)
@@ -136,7 +136,7 @@ func TestKeyringsThatDoNotOpen(t *testing.T) {
 }
 
 // With several data keys, old secrets can be decrypted, and new ones use the newest.
-func TestTerms(t *testing.T) {
+func TestOldDataKeysStillDecrypt(t *testing.T) {
 	t.Parallel()
 	kek := kekOf(t, keyOf("a"))
 	old, _ := ringOf(t, kek, testCluster)
@@ -183,7 +183,7 @@ func TestDataKeyEncoding(t *testing.T) {
 }
 
 // This record and secret were written by the first version, and must always be readable.
-func TestKnownAnswer(t *testing.T) {
+func TestKeyringOfTheFirstVersionOpens(t *testing.T) {
 	t.Parallel()
 	kek := kekOf(t, keyOf("a"))
 	ring, err := openKeyring(t.Context(), kek, testCluster, []byte(knownRecord))

@@ -65,7 +65,7 @@ func TestPluginIsKilledPausedAndRestarted(t *testing.T) {
 
 // The provider rotates its key: the version changes, but not the ID. Old and new ciphertexts can be
 // unwrapped.
-func TestKeyRotatedBehindTheID(t *testing.T) {
+func TestKMSKeyRotationKeepsTheID(t *testing.T) {
 	t.Parallel()
 	plugin := startPlugin(t)
 	kek := plugin.kek()
@@ -92,7 +92,7 @@ func TestKeyRotatedBehindTheID(t *testing.T) {
 	require.ErrorContains(t, err, "no such key")
 }
 
-func TestBackupOfARetiredKeyVersionIsRefusedForGood(t *testing.T) {
+func TestBackupOfARetiredKMSKeyIsRefused(t *testing.T) {
 	t.Parallel()
 	plugin := startPlugin(t)
 	keyring, err := NewKeyring(t.Context(), testCluster, plugin.kek())

@@ -30,7 +30,7 @@ func TestPassphraseKeyNeverChanges(t *testing.T) {
 }
 
 // The ID depends on the passphrase and the cluster, but not on line endings.
-func TestWhatAPassphraseKeyDependsOn(t *testing.T) {
+func TestPassphraseKeyDependsOnPassphraseAndCluster(t *testing.T) {
 	t.Parallel()
 	path := kekFile(t, testPhrase, 0o600)
 	kek := parsed(t, "passphrase:"+path)
@@ -54,7 +54,7 @@ func TestWhatAPassphraseKeyDependsOn(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func TestPassphrasesThatAreRefused(t *testing.T) {
+func TestInvalidPassphrasesAreRefused(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		text string

@@ -27,7 +27,7 @@ func (s *solo) restoreOver(backup *fsm.View) {
 	s.do(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: "n1-a"}))
 }
 
-func TestKeysThatWereRemovedAfterTheBackupAreRemovedAgain(t *testing.T) {
+func TestRestoreRemovesRevokedKEKsAgain(t *testing.T) {
 	t.Parallel()
 	for _, history := range []string{"both keys in the backup", "only the leaked one", "only the other one"} {
 		t.Run(history, func(t *testing.T) {
@@ -78,7 +78,7 @@ func TestKeysThatWereRemovedAfterTheBackupAreRemovedAgain(t *testing.T) {
 
 // The keyring is outside the state machine's table of safe sides, because only this package can
 // read it.
-func TestEveryFieldOfTheKeyringHasASafeSide(t *testing.T) {
+func TestRestoreHasASafeSideForEveryKeyringField(t *testing.T) {
 	t.Parallel()
 	sides := map[string]string{
 		"Version": "the backup's",

@@ -41,7 +41,7 @@ func rotatedAfterBackup(t *testing.T, kek KEK) (s *solo, leader *Sealer, goBack 
 
 // A backup is restored between encrypting a secret and proposing it, and a new data key then gets
 // the same version. The proposal is refused, and the secret is encrypted again.
-func TestSealedBeforeARestoreAndProposedAfterIt(t *testing.T) {
+func TestRestoreRefusesSecretsEncryptedBeforeIt(t *testing.T) {
 	t.Parallel()
 	kek := kekOf(t, keyOf("a"))
 	s, leader, goBack := rotatedAfterBackup(t, kek)
@@ -72,9 +72,9 @@ func TestSealedBeforeARestoreAndProposedAfterIt(t *testing.T) {
 	require.Equal(t, "secret", string(plain))
 }
 
-// The same with a changed keyring, whose revision the restored keyring also reaches. Accepting it
-// would make the secrets of the restored state unreadable.
-func TestKeyringOfALostHistory(t *testing.T) {
+// The keyring is changed before a restore, and proposed after it, when the restored keyring has
+// reached the same revision. Accepting it would make the secrets of the restored state unreadable.
+func TestRestoreRejectsTheReplacedKeyring(t *testing.T) {
 	t.Parallel()
 	s, leader := newSolo(t, kekOf(t, keyOf("a")))
 	s.do(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: 1}))

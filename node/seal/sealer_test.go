@@ -141,7 +141,7 @@ func TestSealerWithoutAKeyring(t *testing.T) {
 }
 
 // The sealer reports why its key is unavailable, until it is available again.
-func TestSealerThatCanNotOpen(t *testing.T) {
+func TestSealerThatCannotOpen(t *testing.T) {
 	t.Parallel()
 	_, record := ringOf(t, kekOf(t, keyOf("a")), testCluster)
 	state := stateWith(t, record)
@@ -181,7 +181,7 @@ func TestSealerThatCanNotOpen(t *testing.T) {
 }
 
 // One usable key is enough. The error names all keys that fail.
-func TestSeveralKeys(t *testing.T) {
+func TestOneUsableKEKIsEnough(t *testing.T) {
 	t.Parallel()
 	a := kekOf(t, keyOf("a"))
 	b := kekOf(t, keyOf("b"))
@@ -200,7 +200,7 @@ func TestSeveralKeys(t *testing.T) {
 }
 
 // Run retries automatically, and keeps the opened keyring while the key is unavailable.
-func TestRunOpensInTheEnd(t *testing.T) {
+func TestSealerRetriesUntilItOpens(t *testing.T) {
 	t.Parallel()
 	kek := &failingKEK{KEK: kekOf(t, keyOf("a")), broken: errors.New("input/output error")}
 	_, record := ringOf(t, kek.KEK, testCluster)

@@ -110,7 +110,7 @@ func TestPublicPartsThatAreRefused(t *testing.T) {
 }
 
 // The ID is the TPM's own name of the key, which other tools show too.
-func TestTheIDIsTheTPMsName(t *testing.T) {
+func TestTPMKeyIDIsItsName(t *testing.T) {
 	t.Parallel()
 	kek, _ := newSoftTPM(t)
 	var name []byte
@@ -155,7 +155,7 @@ func TestTPMsThatDoNotAnswer(t *testing.T) {
 }
 
 // Repeated use leaves no keys in the TPM, which has room for three.
-func TestNothingIsLeftInTheTPM(t *testing.T) {
+func TestTPMKeepsNoObjects(t *testing.T) {
 	t.Parallel()
 	kek, _ := newSoftTPM(t)
 	wrapped, err := kek.Wrap(t.Context(), testCluster, []byte("root"), nil)

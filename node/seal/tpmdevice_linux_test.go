@@ -30,7 +30,7 @@ func answerOf(code tpm2.TPMRC) []byte {
 
 // The kernel's driver requires one write per command, then polling, then one read. Commands to a
 // busy TPM are repeated.
-func TestDevice(t *testing.T) {
+func TestTPMDeviceProtocol(t *testing.T) {
 	t.Parallel()
 	d, tpm := pipes(t, t.Context())
 	done := make(chan error, 1)
@@ -50,7 +50,7 @@ func TestDevice(t *testing.T) {
 	require.NoError(t, <-done)
 }
 
-func TestDeviceThatHangsOrLies(t *testing.T) {
+func TestTPMDeviceHangsOrAnswersWrongly(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Millisecond)
 	defer cancel()

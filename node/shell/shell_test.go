@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestWhatIsQuoted(t *testing.T) {
+func TestShellWordsAreQuoted(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ text, join, word, path string }{
 		{"a_Z/0.9:-@b", "a_Z/0.9:-@b", "a_Z/0.9:-@b", "a_Z/0.9:-@b"},

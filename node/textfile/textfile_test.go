@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestDecode(t *testing.T) {
+func TestDecodeTrimsMarksAndLineEnds(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		raw, text string

@@ -27,7 +27,7 @@ func env(of map[string]string) func(string) string {
 	return func(name string) string { return of[name] }
 }
 
-func TestSettings(t *testing.T) {
+func TestSettingsComeFromFlagsAndVariables(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		endpoint string
@@ -203,7 +203,7 @@ func TestSpansArrive(t *testing.T) {
 
 // Temporary errors of the receiver are retried, rejections are not. Both are logged once, without
 // headers.
-func TestReceiverInTrouble(t *testing.T) {
+func TestReceiverErrorsAreRetriedOrReported(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		answers []int
@@ -252,7 +252,7 @@ func TestStopIsBounded(t *testing.T) {
 	require.Less(t, time.Since(began), 5*time.Second)
 }
 
-func TestOff(t *testing.T) {
+func TestDisabledTracingRecordsNothing(t *testing.T) {
 	t.Parallel()
 	made, err := New(t.Context(), Config{Env: env(nil)})
 	require.NoError(t, err)
@@ -266,7 +266,7 @@ func TestOff(t *testing.T) {
 	End(span, nil, "")
 }
 
-func TestOffAllocatesNothing(t *testing.T) { //nolint:paralleltest // allocations are counted
+func TestDisabledTracingAllocatesNothing(t *testing.T) { //nolint:paralleltest // allocations are counted
 	ctx := t.Context()
 	require.Zero(t, testing.AllocsPerRun(100, func() {
 		_, span := Continue(ctx, nil, "x")
@@ -275,7 +275,7 @@ func TestOffAllocatesNothing(t *testing.T) { //nolint:paralleltest // allocation
 }
 
 // Work without a request starts no trace.
-func TestContinueBeginsNone(t *testing.T) {
+func TestContinueStartsNoTrace(t *testing.T) {
 	t.Parallel()
 	r := &receiver{}
 	made := start(t, r, io.Discard)
@@ -292,7 +292,7 @@ func TestContinueBeginsNone(t *testing.T) {
 	require.Len(t, r.got, 1)
 }
 
-func TestOrigins(t *testing.T) {
+func TestTraceOriginsAreRemembered(t *testing.T) {
 	t.Parallel()
 	o := NewOrigins()
 	require.Zero(t, o.Of(Pod("a/b")))

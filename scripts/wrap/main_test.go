@@ -78,7 +78,7 @@ func TestWideCommentsAreReportedAndWrapped(t *testing.T) {
 	}
 }
 
-func TestWhatProgramsReadStaysAsItIs(t *testing.T) {
+func TestDirectivesAndCodeAreNotWrapped(t *testing.T) {
 	t.Parallel()
 	for name, source := range map[string]string{
 		"string":    "var v = `\n// W W W W\n`",
@@ -96,7 +96,7 @@ func TestWhatProgramsReadStaysAsItIs(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeWrappedSafelyIsLeftToAPerson(t *testing.T) {
+func TestUnsafeWrapsAreOnlyReported(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ source, want string }{
 		"example of code": {"// Run:\n//\n//\tW W W W\nvar v int", "p.go:5: the comment ends in column 129"},

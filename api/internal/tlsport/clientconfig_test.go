@@ -16,7 +16,7 @@ func chooseWithTLS12(chosen *tls.Config, err error) (*tls.Config, error) {
 	return withTLS12(given, nil).GetConfigForClient(nil)
 }
 
-func TestFailureToChooseAConfigurationRefusesTheClient(t *testing.T) {
+func TestTLSConfigErrorRefusesTheClient(t *testing.T) {
 	t.Parallel()
 	failure := errors.New("no usable certificate")
 	chosen, err := chooseWithTLS12(&tls.Config{MinVersion: tls.VersionTLS13}, failure)
@@ -24,7 +24,7 @@ func TestFailureToChooseAConfigurationRefusesTheClient(t *testing.T) {
 	require.Nil(t, chosen)
 }
 
-func TestClientWithoutAConfigurationOfItsOwnGetsThatOfThePort(t *testing.T) {
+func TestTLSConfigDefaultsToThatOfThePort(t *testing.T) {
 	t.Parallel()
 	chosen, err := chooseWithTLS12(nil, nil)
 	require.NoError(t, err)

@@ -31,7 +31,7 @@ func TestTLS12IsAcceptedWithReloadedCertificates(t *testing.T) {
 	require.Equal(t, uint16(tls.VersionTLS13), current.MinVersion, "the original is unchanged")
 }
 
-func TestRefusedHandshakesAreLoggedAtALimitedRateAndProbesAreNot(t *testing.T) {
+func TestRefusedHandshakeLogIsRateLimited(t *testing.T) {
 	t.Parallel()
 	var log logtest.Log
 	hook := logRefusals(slog.New(slog.NewTextHandler(&log, nil)))

@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/node/textfile/texttest"
 )
 
-func TestEmptyFieldsOfACloudThatWouldGrantOrDelete(t *testing.T) {
+func TestEmptyCloudFieldsThatGrantOrDeleteAreRefused(t *testing.T) {
 	t.Parallel()
 	for _, form := range []string{
 		"keepNamespace: %s",
@@ -30,7 +30,7 @@ func TestEmptyFieldsOfACloudThatWouldGrantOrDelete(t *testing.T) {
 	}
 }
 
-func TestEveryFieldOfACloudHasADecisionAboutEmptyValues(t *testing.T) {
+func TestEmptyValueHasARuleForEveryCloudField(t *testing.T) {
 	t.Parallel()
 	documenttest.RequireDecisions[spec](t, syntax, map[string]string{
 		"spec": "annotations clusterRoles defaultRequests " +
@@ -109,7 +109,7 @@ func TestCountsAreCheckedWithoutAServer(t *testing.T) {
 	require.ErrorContains(t, withUsers(20_000), "spec.users has 20000 entries")
 }
 
-func TestValuesThatContainThemselvesAreRefused(t *testing.T) {
+func TestRecursiveYAMLIsRefused(t *testing.T) {
 	t.Parallel()
 	for _, line := range []string{"labels: &a {<<: *a}", "keyValues: [{name: k, kv: [&a {b: *a}]}]"} {
 		_, err := parse([]byte(head + "  " + line))

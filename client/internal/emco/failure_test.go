@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 )
 
-func TestImportGoesOnOnlyIfKeystewardRefusesOneObject(t *testing.T) {
+func TestImportContinuesOnlyAfterARefusedObject(t *testing.T) {
 	t.Parallel()
 	ending := func(err error) error {
 		im := &importer{}

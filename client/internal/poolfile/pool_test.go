@@ -110,7 +110,7 @@ func TestEmptyCopiesDoNotEndSharing(t *testing.T) {
 	require.ErrorContains(t, err, "line 6: copies is empty")
 }
 
-func TestEveryFieldOfAPoolHasADecisionAboutEmptyValues(t *testing.T) {
+func TestEmptyValueHasARuleForEveryPoolField(t *testing.T) {
 	t.Parallel()
 	documenttest.RequireDecisions[wire.PoolSpec](t, syntax, map[string]string{
 		"spec": "builderBoostFactor builders " +

@@ -26,9 +26,9 @@ import (
 //
 // The steps build on each other, so the first failure ends the test.
 
-// TestWholeLife runs its steps on one cluster. After each step, members, Kubernetes and keystores
-// must agree on the holders of all keys.
-func TestWholeLife(t *testing.T) { //nolint:paralleltest // there is one Kubernetes
+// TestWholeLifeOnKubernetes runs its steps on one cluster. After each step, members, Kubernetes and
+// keystores must agree on the holders of all keys.
+func TestWholeLifeOnKubernetes(t *testing.T) { //nolint:paralleltest // there is one Kubernetes
 	s := openKubeCluster(t)
 	s.clear(t)
 	steps := []struct {

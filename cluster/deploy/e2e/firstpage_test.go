@@ -24,13 +24,13 @@ import (
 
 const firstPageKeys = 16
 
-// TestFirstPage runs the commands of docs/start/run-validators.md as they are printed. Only the
-// values are edited, as the page asks. The execution client is real. There is no beacon node, and
-// the validator client is simulated. The same installation then goes through the recipes of
-// docs/start/kubernetes.md and docs/operate/restores.md.
+// TestManualForValidatorsOnKubernetesWorks runs the commands of docs/start/run-validators.md as
+// they are printed. Only the values are edited, as the page asks. The execution client is real.
+// There is no beacon node, and the validator client is simulated. The same installation then goes
+// through the recipes of docs/start/kubernetes.md and docs/operate/restores.md.
 //
 //nolint:paralleltest // there is one Kubernetes
-func TestFirstPage(t *testing.T) {
+func TestManualForValidatorsOnKubernetesWorks(t *testing.T) {
 	s := openKubeCluster(t)
 	s.clear(t)
 	r := newManualReader(t, s)

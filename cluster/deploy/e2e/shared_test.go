@@ -25,9 +25,9 @@ import (
 // borrow a key to become ready.
 const poolKeys = 3
 
-// TestSharedPool installs the validators' chart. Whatever happens to its pods, every key must
-// attest in every epoch.
-func TestSharedPool(t *testing.T) { //nolint:paralleltest // there is one Kubernetes
+// TestSharedPoolAttestsInEveryEpoch installs the validators' chart. Whatever happens to its pods,
+// every key must attest in every epoch.
+func TestSharedPoolAttestsInEveryEpoch(t *testing.T) { //nolint:paralleltest // there is one Kubernetes
 	s := openKubeCluster(t)
 	s.clear(t)
 	defer func() {

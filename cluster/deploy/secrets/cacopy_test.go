@@ -22,7 +22,7 @@ func (f fakeConfigMaps) Patch(
 	return f.ConfigMapInterface.Patch(ctx, name, kind, patch, options)
 }
 
-func TestCopyOfTheCAHasOnlyCertificatesAndIsNeverEmptied(t *testing.T) {
+func TestCACopyHasOnlyCertificatesAndIsNeverEmptied(t *testing.T) {
 	t.Parallel()
 	api, secrets := namespace()
 	group := fake.FakeCoreV1{Fake: &api.Fake}

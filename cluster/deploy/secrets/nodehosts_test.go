@@ -14,7 +14,7 @@ import (
 
 const correctedHost = "ks-0.ks-peers.ns.svc.corp.internal"
 
-func TestNodesGetTheirNamesAfterAChangeOfTheClusterDomain(t *testing.T) {
+func TestNodeCertificatesFollowTheClusterDomain(t *testing.T) {
 	t.Parallel()
 	in := install(t, plan())
 	before := all(t, in.SecretInterface)

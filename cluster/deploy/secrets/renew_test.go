@@ -152,7 +152,7 @@ func TestSecretsOfOthersAreNotRenewed(t *testing.T) {
 	}
 }
 
-func TestOnlyTheSameCARenews(t *testing.T) {
+func TestRenewalNeedsTheSameCA(t *testing.T) {
 	t.Parallel()
 	in := install(t, plan())
 	require.NoError(t, in.Delete(t.Context(), "ks-api-ca", metav1.DeleteOptions{}))
@@ -167,7 +167,7 @@ func TestOnlyTheSameCARenews(t *testing.T) {
 	require.Equal(t, []string{"ks-raft-tls"}, changed)
 }
 
-func TestEndOfTheCAFailsTheRenewal(t *testing.T) {
+func TestRenewalFailsWhenTheCAExpires(t *testing.T) {
 	t.Parallel()
 	in := install(t, plan())
 	_, err := in.renewAfter(t, pki.AuthorityLifetime-60*day)

@@ -21,7 +21,7 @@ import (
 // emptyRoot is get_deposit_root of a contract without deposits.
 var emptyRoot = common.HexToHash("0xd70a234731285c6804c2a4f56711ddb8c82c99740f207854891028af34e27e5e")
 
-func TestDeposit(t *testing.T) {
+func TestDepositReachesTheContract(t *testing.T) {
 	t.Parallel()
 	key := newKey(t)
 	chain := start(t, devchain.Config{Dir: t.TempDir(), Funded: address(key)})
@@ -66,7 +66,7 @@ func TestConcurrentDeposits(t *testing.T) {
 	require.Len(t, d.events(), 16)
 }
 
-func TestRevert(t *testing.T) {
+func TestInvalidDepositReverts(t *testing.T) {
 	t.Parallel()
 	key := newKey(t)
 	d := newDepositor(t, start(t, devchain.Config{Dir: t.TempDir(), Funded: address(key)}).RPC(), key)
@@ -90,7 +90,7 @@ func TestRevert(t *testing.T) {
 	}
 }
 
-func TestPeriod(t *testing.T) {
+func TestBlocksFollowThePeriod(t *testing.T) {
 	t.Parallel()
 	key := newKey(t)
 	const period = 30 * time.Millisecond
@@ -121,7 +121,7 @@ func TestPeriod(t *testing.T) {
 	}
 }
 
-func TestModules(t *testing.T) {
+func TestUnneededRPCModulesAreOff(t *testing.T) {
 	t.Parallel()
 	chain := start(t, devchain.Config{Dir: t.TempDir(), Funded: address(newKey(t))})
 	client, err := rpc.DialContext(t.Context(), chain.RPC())

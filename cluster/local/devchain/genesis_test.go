@@ -38,8 +38,8 @@ func TestGenesisDoesNotChangeSharedConfig(t *testing.T) {
 	require.Equal(t, uint64(1337), params.AllDevChainProtocolChanges.ChainID.Uint64())
 }
 
-// TestGethLog is not parallel: the logger belongs to the process.
-func TestGethLog(t *testing.T) { //nolint:paralleltest // other chains would take the logger
+// TestGethLogIsRedirected is not parallel: the logger belongs to the process.
+func TestGethLogIsRedirected(t *testing.T) { //nolint:paralleltest // other chains would take the logger
 	var lines bytes.Buffer
 	before := slog.Default()
 	geth := captureGethLog(slog.New(slog.NewTextHandler(&lines, &slog.HandlerOptions{Level: slog.LevelDebug})))

@@ -20,7 +20,8 @@ import (
 	"github.com/keysteward/keysteward/cluster/local/devchain"
 )
 
-// hostEnv is an environment variable with "folder account" for the process of TestKill.
+// hostEnv is an environment variable with "folder account" for the process of
+// TestChainSurvivesAKill.
 const hostEnv = "DEVCHAIN_TEST_HOST"
 
 func TestMain(m *testing.M) {
@@ -87,7 +88,7 @@ func requireContinues(t *testing.T, before chainState, d *depositor) {
 	require.Equal(t, before, after)
 }
 
-func TestRestart(t *testing.T) {
+func TestChainSurvivesARestart(t *testing.T) {
 	t.Parallel()
 	key := newKey(t)
 	dir := filepath.Join(t.TempDir(), "made", "by", "start")
@@ -128,7 +129,7 @@ func TestChainOfAnEarlierReleaseStaysOnOsaka(t *testing.T) {
 	}
 }
 
-func TestKill(t *testing.T) {
+func TestChainSurvivesAKill(t *testing.T) {
 	t.Parallel()
 	key := newKey(t)
 	dir := t.TempDir()
@@ -168,7 +169,7 @@ func spawn(t *testing.T, dir string, key *ecdsa.PrivateKey) (*os.Process, string
 	return command.Process, strings.TrimSpace(line)
 }
 
-func TestForeignFolder(t *testing.T) {
+func TestForeignFolderIsRefused(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	other := t.TempDir()

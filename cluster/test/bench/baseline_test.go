@@ -10,7 +10,7 @@ func buildIn(folder string) *shortEpochs {
 	return &shortEpochs{signingBench: &signingBench{bench: &bench{options: options{bin: folder, rounds: 4}}}}
 }
 
-func TestMachineThatSlowsDownFavorsNeitherBuild(t *testing.T) {
+func TestBaselineIsFairOnASlowingMachine(t *testing.T) {
 	t.Parallel()
 	lead := map[string]float64{"ours": 30}
 	speed := 2000.0

@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
 )
 
-func TestTogetherLeavesNoFaultBehind(t *testing.T) {
+func TestConcurrentFaultsAreAllHealed(t *testing.T) {
 	t.Parallel()
 	errFault := errors.New("fault failed")
 	active := 0

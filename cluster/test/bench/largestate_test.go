@@ -13,8 +13,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// TestLargeState: the large state is consistent and has keys in all states of a running cluster.
-func TestLargeState(t *testing.T) {
+// The large state has keys in all states of a running cluster.
+func TestLargeStateIsConsistent(t *testing.T) {
 	t.Parallel()
 	const keys = 11_000
 	l, err := largeState(t.Context(), keys, largeKeysPerPod)
@@ -36,7 +36,7 @@ func TestLargeState(t *testing.T) {
 	}, counts)
 }
 
-// TestInstallSnapshot: a saved state becomes the snapshot in a node's folder.
+// A saved state becomes the snapshot in a node's folder.
 func TestInstallSnapshot(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "state")

@@ -56,7 +56,7 @@ func run(t *testing.T, program string, args ...string) {
 	require.NoError(t, err, "%s", out)
 }
 
-func TestFromEmptyClusterToRestore(t *testing.T) {
+func TestPagesFromEmptyClusterToRestore(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, "--funding-eth", "40")
 	b := newTab(t, c.Nodes[(c.leader(t, -1)+1)%3].API)
@@ -129,7 +129,7 @@ func TestFromEmptyClusterToRestore(t *testing.T) {
 	b.check("signed-out-public")
 }
 
-func TestLeaderIsKilled(t *testing.T) {
+func TestPageSurvivesAKilledLeader(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, "--examples", "2", "--validators", "2", "--funding-eth", "600")
 	b := newTab(t, c.Nodes[c.leader(t, -1)].API)

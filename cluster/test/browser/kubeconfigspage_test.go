@@ -36,11 +36,11 @@ const (
   spec: {namespace: %[1]s, clusters: [acme/eu], users: [ci], clusterRoles: [view]}}`
 )
 
-// TestGiveYourTeamsKubeconfigs runs the commands of docs/start/kubeconfigs.md as they are printed,
-// with its values. Helm, the Kubernetes API, Traefik, the provider, the browser and the S3 server
-// are real. [fakeKubelet] stands in for what runs pods. The manual's settings for nginx serve the
-// same members.
-func TestGiveYourTeamsKubeconfigs(t *testing.T) {
+// TestManualForTeamKubeconfigsWorks runs the commands of docs/start/kubeconfigs.md as they are
+// printed, with its values. Helm, the Kubernetes API, Traefik, the provider, the browser and the S3
+// server are real. [fakeKubelet] stands in for what runs pods. The manual's settings for nginx
+// serve the same members.
+func TestManualForTeamKubeconfigsWorks(t *testing.T) {
 	t.Parallel()
 	in := newInstallation(t)
 	require.Len(t, regexp.MustCompile(`(?m)^## \d`).FindAllString(readFile(t, repository, kubeconfigsPage), -1), 7)

@@ -19,7 +19,7 @@ const (
 	getContexts = "kubectl --kubeconfig .kube/config config get-contexts --output name"
 )
 
-func TestAliceGetsHerOwnKubeconfigs(t *testing.T) {
+func TestSignedInPersonGetsHerKubeconfigs(t *testing.T) {
 	t.Parallel()
 	c := startCompany(t, "4h")
 	c.apply(t, "web", withAlice)
@@ -136,7 +136,7 @@ func signInAgain(l *laptop) {
 	require.Len(l, tokens, 2)
 }
 
-func TestOnlyAValidAccountHasAccess(t *testing.T) {
+func TestSignInNeedsAValidAccount(t *testing.T) {
 	t.Parallel()
 	c := startCompany(t, "1m")
 	c.apply(t, "web", withAlice)

@@ -36,7 +36,7 @@ func zoneAfterMidnight() string {
 	return fmt.Sprintf("Etc/GMT%+d", hoursWest)
 }
 
-func TestViews(t *testing.T) {
+func TestViewsShowTheClustersState(t *testing.T) {
 	t.Parallel()
 	f, b := withData(t, "operator")
 	b.checkViews("operator", map[string][]string{
@@ -146,7 +146,7 @@ func TestRowsStayWhileTheyAreRead(t *testing.T) {
 	b.await(`document.getElementById("pod-core/also-new")`)
 }
 
-func TestWithoutJavaScript(t *testing.T) {
+func TestPageWorksWithoutJavaScript(t *testing.T) {
 	t.Parallel()
 	f, b := withData(t, "operator")
 	b.must(chromedp.Call(b.ctx, emulation.SetScriptExecutionDisabled,
@@ -162,7 +162,7 @@ func TestWithoutJavaScript(t *testing.T) {
 	require.Equal(t, fsmpb.KeyState_KEY_STATE_RETIRED, f.View().Key(pubkey(0)).GetState())
 }
 
-func TestHundredThousandKeys(t *testing.T) {
+func TestPageWithAHundredThousandKeys(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	for i := range 2000 {

@@ -21,7 +21,7 @@ func consistentState() nodeState {
 	}
 }
 
-func TestHoldings(t *testing.T) {
+func TestAuditFindsAKeyWithTwoHolders(t *testing.T) {
 	t.Parallel()
 	require.Empty(t, holderViolations(consistentState()))
 	for name, c := range map[string]struct {
@@ -47,7 +47,7 @@ func TestHoldings(t *testing.T) {
 	}
 }
 
-func TestDifference(t *testing.T) {
+func TestAuditComparesAllocations(t *testing.T) {
 	t.Parallel()
 	require.Empty(t, difference(consistentState(), consistentState()))
 	other := consistentState()

@@ -43,7 +43,7 @@ func granted(w http.ResponseWriter, _ *http.Request) {
 	_, _ = w.Write([]byte(`{"clusterId":"c","podUid":"u","fence":3,"keys":["k"]}`))
 }
 
-func TestOutcomes(t *testing.T) {
+func TestCallOutcomesAreClassified(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		answer  http.HandlerFunc
@@ -78,7 +78,7 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
-func TestNobodyListens(t *testing.T) {
+func TestCallToAClosedPortWasNeverSent(t *testing.T) {
 	t.Parallel()
 	x := newTestCaller(t, granted, granted)
 	x.apis[0] = "http://127.0.0.1:1"
@@ -112,7 +112,7 @@ func TestRedirectIsFollowedOnce(t *testing.T) {
 	require.Equal(t, int32(2), asked.Load())
 }
 
-func TestReads(t *testing.T) {
+func TestReadAnswersAreParsed(t *testing.T) {
 	t.Parallel()
 	x := newTestCaller(t, problem(404, "not-found"), func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Keysteward-Applied-Index", "17")

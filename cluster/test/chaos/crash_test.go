@@ -41,7 +41,7 @@ var worstCrashes = []crash{
 	},
 }
 
-func TestDepositsSurviveTheirLeaders(t *testing.T) {
+func TestLeaderCrashCausesNoDoubleDeposit(t *testing.T) {
 	t.Parallel()
 	err := playWorstCrashes(t)
 	for attempt := 1; attempt < attempts && errors.Is(err, errDoubts); attempt++ {

@@ -37,7 +37,7 @@ func TestEveryFaultIsTriedAtEveryPoint(t *testing.T) {
 }
 
 // A paused or isolated leader continues only after another one has led.
-func TestMoments(t *testing.T) {
+func TestFaultyLeaderResumesOnlyAfterASuccessor(t *testing.T) {
 	t.Parallel()
 	healed := map[string]map[crashMoment]bool{}
 	wentOn := map[string]map[crashMoment]bool{}

@@ -32,7 +32,7 @@ func quietRecord(nodes int) *dutyRecord {
 	}
 }
 
-func TestWhichMissedDutiesAreViolations(t *testing.T) {
+func TestMissedDutiesAreViolationsUnlessExcused(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		nodes                           int
@@ -146,7 +146,7 @@ func TestStallsExcuseNoRefusalAndNoLongOutage(t *testing.T) {
 		"2 of 12 duties were missed while the machine stalled: run on a quieter machine")
 }
 
-func TestLeadershipMustNotGoRoundWhileAllNodesAreSlow(t *testing.T) {
+func TestLeadershipChurnIsAViolationIfAllAreSlow(t *testing.T) {
 	t.Parallel()
 	r := quietRecord(3)
 	r.addImpairment(during(10, 21, 0, 1, 2))

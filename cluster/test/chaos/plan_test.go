@@ -36,7 +36,7 @@ func TestSameSeedSamePlan(t *testing.T) {
 	require.NotEqual(t, comparablePlan(plan(p, kinds())), comparablePlan(plan(q, kinds())))
 }
 
-func TestPlan(t *testing.T) {
+func TestPlanLimitsConcurrentFaults(t *testing.T) {
 	t.Parallel()
 	list := plan(someProgram(), kinds())
 	seen := map[string]int{}
@@ -67,7 +67,7 @@ func TestPlan(t *testing.T) {
 	require.Greater(t, together, len(list)/3, "many overlap")
 }
 
-func TestParse(t *testing.T) {
+func TestFaultKindsAreParsed(t *testing.T) {
 	t.Parallel()
 	p, err := parse([]string{"--nodes", "5", "--seed", "3", "--duration", "15m", "--only", "kill,pause"})
 	require.NoError(t, err)
@@ -80,7 +80,7 @@ func TestParse(t *testing.T) {
 }
 
 // A diverging node logs the divergence as its last error.
-func TestWhyANodeEnded(t *testing.T) {
+func TestNodeExitReasonIsItsLastError(t *testing.T) {
 	t.Parallel()
 	reason := lastError("    level=ERROR msg=before\n    keysteward: " +
 		"log entry 7: this node differs from the others\n    level=INFO msg=other\n")
@@ -90,7 +90,7 @@ func TestWhyANodeEnded(t *testing.T) {
 }
 
 // A member has one fault at a time, and only one member at a time loses its disk.
-func TestClaims(t *testing.T) {
+func TestMemberHasOneFaultAtATime(t *testing.T) {
 	t.Parallel()
 	s := &testCluster{count: 3}
 	x := newInjector(s, &observations{}, nil)

@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/cluster/test/chaos/history"
 )
 
-func TestOutages(t *testing.T) {
+func TestOutagesAreMeasured(t *testing.T) {
 	t.Parallel()
 	const second = time.Second
 	rec := history.NewRecorder()

@@ -22,7 +22,7 @@ func stalledReferee(stalled time.Duration) *referee {
 	return r
 }
 
-func TestOnlyADelayOnABusyMachineIsNoViolation(t *testing.T) {
+func TestDelayIsExcusedOnlyOnABusyMachine(t *testing.T) {
 	t.Parallel()
 	const busy = busyPeriod * busyPercent / 100
 	for name, c := range map[string]struct {
@@ -58,7 +58,7 @@ func TestOnlyADelayOnABusyMachineIsNoViolation(t *testing.T) {
 	}
 }
 
-func TestViolationOutweighsDoubtsAndIsListedWithoutThem(t *testing.T) {
+func TestViolationOutweighsDoubts(t *testing.T) {
 	t.Parallel()
 	r := &referee{}
 	r.doubt("a doubt")
@@ -105,7 +105,7 @@ func TestSignerIsBlamedOnlyForSignaturesThatWereRequested(t *testing.T) {
 	})
 }
 
-func TestVerifyMustReportExactlyTheDepositsThatTheTestSpoiled(t *testing.T) {
+func TestVerifyMustReportExactlyTheSpoiledDeposits(t *testing.T) {
 	t.Parallel()
 	invalid := []verify.Difference{{Kind: verify.InvalidSignature, Pubkey: "0xa"}}
 	lost := []string{"0xa"}

@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
-func TestOtherModuleDoesBothJobsWithoutCgo(t *testing.T) {
+func TestClientLibraryWorksWithoutCgo(t *testing.T) {
 	t.Parallel()
 	const module = "github.com/keysteward/keysteward"
 	sh := newShell(t).export("CGO_ENABLED=0", "GOWORK=off")

@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
-func TestGeneratedTypeScriptClientDoesBothJobsThroughAFollower(t *testing.T) {
+func TestTypeScriptClientWorksThroughAFollower(t *testing.T) {
 	t.Parallel()
 	sh := newShell(t).export("REDOCLY_TELEMETRY=off", "REDOCLY_SUPPRESS_UPDATE_NOTICE=true")
 	require.NoError(t, os.CopyFS(sh.dir, os.DirFS("testdata/typescript")))

@@ -13,11 +13,11 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// TestBadDays breaks the beacon nodes and clients of a shared pool with two copies. One pod has a
-// released proxy.
+// TestBadDaysOfBeaconNodesAndClients breaks the beacon nodes and clients of a shared pool with two
+// copies. One pod has a released proxy.
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
-func TestBadDays(t *testing.T) {
+func TestBadDaysOfBeaconNodesAndClients(t *testing.T) {
 	s, keys := newSharedPool(t, 2)
 	s.add(keys)
 	d := &outageTest{

@@ -11,11 +11,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestConfirming lets two of three relays confirm the attestations of a shared pool with two
-// copies.
+// TestConfirmingAttestationsWithThreeRelays lets two of three relays confirm the attestations of a
+// shared pool with two copies.
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
-func TestConfirming(t *testing.T) {
+func TestConfirmingAttestationsWithThreeRelays(t *testing.T) {
 	relays := make([]*beaconRelay, 3)
 	s, keys := newSharedPool(t, 2, behindRelays(t, relays, "--confirm-attestations", "2"))
 	s.add(keys)

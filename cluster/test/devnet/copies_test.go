@@ -9,11 +9,11 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// TestCopies checks that the cluster blames no healthy copy, and names one that loses its blocks or
-// asks for none.
+// TestCopiesAreBlamedOnlyForTheirFaults checks that the cluster blames no healthy copy, and names
+// one that loses its blocks or asks for none.
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
-func TestCopies(t *testing.T) {
+func TestCopiesAreBlamedOnlyForTheirFaults(t *testing.T) {
 	const healthyEpochs = 20
 	s, keys := newPoolWithoutReleases(t, 2)
 	s.add(keys)

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestVerdict(t *testing.T) {
+func TestVerdictCountsMissedDuties(t *testing.T) {
 	t.Parallel()
 	const ours = ControlKeys
 	epoch := func(slot uint64, control, own bool) []Duty {
@@ -55,7 +55,7 @@ func TestVerdict(t *testing.T) {
 	}
 }
 
-func TestOptions(t *testing.T) {
+func TestOptionsNeedTheClientBinaries(t *testing.T) {
 	t.Parallel()
 	root := t.TempDir()
 	for _, path := range []string{"all/beacon-chain", "all/validator", "all/prysmctl", "some/validator"} {

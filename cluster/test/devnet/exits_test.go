@@ -21,12 +21,12 @@ import (
 // syncPeriod is the number of epochs for which a sync committee of the minimal preset serves.
 const syncPeriod = 8
 
-// TestExits exits a member of the next sync committee. The beacon node drops the exit, and the
-// leader dies. Prysm's client asks for nothing once its validator has exited, so the test asks for
-// the sync committee messages itself.
+// TestExitsSurviveADropAndAKilledLeader exits a member of the next sync committee. The beacon node
+// drops the exit, and the leader dies. Prysm's client asks for nothing once its validator has
+// exited, so the test asks for the sync committee messages itself.
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
-func TestExits(t *testing.T) {
+func TestExitsSurviveADropAndAKilledLeader(t *testing.T) {
 	relays := make([]*beaconRelay, 1)
 	s, keys := newPoolWithoutReleases(t, 1, behindRelays(t, relays))
 	require.Equal(t, minimal, s.Preset, "a sync committee of mainnet's preset serves for too long")

@@ -15,11 +15,11 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// TestFigures compares the cluster's figures with the beacon node's rewards, across outages of the
-// beacon node and of the cluster. It ends with a restore.
+// TestFiguresMatchTheBeaconNodesRewards compares the cluster's figures with the beacon node's
+// rewards, across outages of the beacon node and of the cluster. It ends with a restore.
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
-func TestFigures(t *testing.T) {
+func TestFiguresMatchTheBeaconNodesRewards(t *testing.T) {
 	relays := make([]*beaconRelay, 1)
 	s, keys := newSharedPool(t, 1, behindRelays(t, relays))
 	s.add(keys)

@@ -21,11 +21,12 @@ import (
 
 const genesisKeys = 64
 
-// TestGenesis runs a chain whose validators all come from the cluster's mnemonic and sign through
-// it, as in docs/start/test-network.md. There is no control group, so a busy machine fails it.
+// TestGenesisValidatorsSignThroughTheCluster runs a chain whose validators all come from the
+// cluster's mnemonic and sign through it, as in docs/start/test-network.md. There is no control
+// group, so a busy machine fails it.
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
-func TestGenesis(t *testing.T) {
+func TestGenesisValidatorsSignThroughTheCluster(t *testing.T) {
 	s := &sharedPool{devnetTest: newDevnetTest(t, func(o *Options) { o.SeedKeys = genesisKeys }), T: t}
 	s.startBeforeGenesis()
 
@@ -120,7 +121,7 @@ func (p *pod) requirePaidOnce(t *testing.T) {
 func (s *sharedPool) stopChainByRestore() {
 	s.alarms.Must("restore-unconfirmed", "chain-without-blocks", "source-not-justified")
 	s.alarms.May("deposits-stopped", "deposits-waiting", "chain-not-finalizing", "keys-unserved")
-	// An explanation for them is only a guess.
+	// These items are allowed too, because the cluster can only guess why the chain has stopped.
 	s.alarms.May("beacon-node", "duties-unknown", "pool-stopped", "pod-failed")
 	s.alarms.May(dutyAlarms...)
 	s.keysteward(s.T, "backup", "--out", s.Path("backup"))

@@ -20,11 +20,11 @@ const (
 	filesPool  = "files"
 )
 
-// TestGloas crosses the fork with two pools. The shared one loses its blocks there, because Prysm
-// 7.1.6 cannot sign them remotely. The other has keystores, and proposes.
+// TestGloasForkIsCrossed crosses the fork with two pools. The shared one loses its blocks there,
+// because Prysm 7.1.6 cannot sign them remotely. The other has keystores, and proposes.
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
-func TestGloas(t *testing.T) {
+func TestGloasForkIsCrossed(t *testing.T) {
 	relays := make([]*beaconRelay, 3)
 	w := newDevnetTest(t, behindRelays(t, relays, "--confirm-attestations", "2"), func(o *Options) {
 		o.Gloas = gloasEpoch

@@ -13,11 +13,11 @@ import (
 	"github.com/keysteward/keysteward/client"
 )
 
-// TestGrid freezes a validator client for half an epoch, and compares the cells of that epoch and
-// the next with the beacon node's rewards.
+// TestGridMatchesTheBeaconNodesRewards freezes a validator client for half an epoch, and compares
+// the cells of that epoch and the next with the beacon node's rewards.
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
-func TestGrid(t *testing.T) {
+func TestGridMatchesTheBeaconNodesRewards(t *testing.T) {
 	w := newDevnetTest(t)
 	w.alarms.May(dutyAlarms...)
 	w.alarms.May("keys-idle")

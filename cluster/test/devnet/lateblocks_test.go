@@ -14,12 +14,12 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// TestLateBlocks delays the first block of some epochs, as is usual on mainnet. The cluster only
-// watches, so it must not change any vote. Prysm gives its first attestation data of a slot to all
-// its clients: after a request before the block, they all vote for a wrong target.
+// TestLateBlocksChangeNoVote delays the first block of some epochs, as is usual on mainnet. The
+// cluster only watches, so it must not change any vote. Prysm gives its first attestation data of a
+// slot to all its clients: after a request before the block, they all vote for a wrong target.
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
-func TestLateBlocks(t *testing.T) {
+func TestLateBlocksChangeNoVote(t *testing.T) {
 	const (
 		wanted   = 2
 		attempts = 5

@@ -15,11 +15,11 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// TestLife is `make devnet-test`. New keys need seven epochs to become active, so validators of the
-// genesis state move in and go through the steps for pods meanwhile.
+// TestLifeOfAStake is `make devnet-test`. New keys need seven epochs to become active, so
+// validators of the genesis state move in and go through the steps for pods meanwhile.
 //
 //nolint:thelper,paralleltest // it runs subtests, and the devnet's folder holds one chain at a time
-func TestLife(t *testing.T) {
+func TestLifeOfAStake(t *testing.T) {
 	w := newDevnetTest(t)
 	w.alarms.May("keys-idle")
 	staker := w.pod("staker", 4)

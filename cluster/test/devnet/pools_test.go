@@ -30,10 +30,10 @@ import (
 
 var poolFees = common.HexToAddress("0x1111111111111111111111111111111111111111")
 
-// TestPools follows a customer's walk in docs/validators/pools.md.
+// TestPoolsFollowTheManual follows a customer's walk in docs/validators/pools.md.
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
-func TestPools(t *testing.T) {
+func TestPoolsFollowTheManual(t *testing.T) {
 	w := newDevnetTest(t)
 	p := w.pod("customer", 16) // a sixth of the proposals
 	require.NoError(t, os.WriteFile(w.Path("pool.yaml"), fmt.Appendf(nil, `apiVersion: keysteward.io/v1

@@ -13,11 +13,11 @@ import (
 
 const addedKeys = 4
 
-// TestShared lets Prysm clients join, leave and die in a shared pool. Its keys are those of the
-// genesis state, which are active.
+// TestSharedPoolSurvivesChangingPods lets Prysm clients join, leave and die in a shared pool. Its
+// keys are those of the genesis state, which are active.
 //
-//nolint:paralleltest // TestLife needs the same folder, and the whole machine
-func TestShared(t *testing.T) {
+//nolint:paralleltest // TestLifeOfAStake needs the same folder, and the whole machine
+func TestSharedPoolSurvivesChangingPods(t *testing.T) {
 	s, all := newSharedPool(t, 1)
 	s.alarms.May("keys-idle") // It depends on how long the keys that are added late have to wait.
 	s.add(all[addedKeys:])

@@ -199,7 +199,7 @@ func (w *devnetTest) exportOutside(t *testing.T) string {
 	t.Helper()
 	// Blocks need no excuse here: those of the quarantine and of the client's start raise no item.
 	w.alarms.May("keys-unconfirmed")
-	// of BLS12-381
+	// This is the order of the group of BLS12-381.
 	order, _ := new(big.Int).SetString("73eda753299d7d483339d80809a1d80553bda402fffe5bfeffffffff00000001", 16)
 	keys := make([]keystore.Key, OutsideKeys)
 	for i := range keys { // as Prysm derives interop keys

@@ -21,11 +21,11 @@ import (
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
-// TestTotalLoss loses all nodes with their disks, and runs the runbook's four commands with a
-// backup from a real S3 server.
+// TestTotalLossIsRestoredFromABackup loses all nodes with their disks, and runs the runbook's four
+// commands with a backup from a real S3 server.
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
-func TestTotalLoss(t *testing.T) {
+func TestTotalLossIsRestoredFromABackup(t *testing.T) {
 	bucket := startBucket(t)
 	s, keys := newSharedPool(t, 1, func(o *Options) { o.NodeFlags = bucket })
 	s.add(keys)

@@ -13,11 +13,12 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// TestWatching imports keys of which half still run in their old validator client. Of the others,
-// one is started outside the cluster later, and the rest go to a pod whose client is stopped.
+// TestWatchingFindsKeysThatRunElsewhere imports keys of which half still run in their old validator
+// client. Of the others, one is started outside the cluster later, and the rest go to a pod whose
+// client is stopped.
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
-func TestWatching(t *testing.T) {
+func TestWatchingFindsKeysThatRunElsewhere(t *testing.T) {
 	w := newDevnetTest(t)
 	w.alarms.Must("key-runs-elsewhere")
 	w.alarms.May("keys-idle")

@@ -62,7 +62,7 @@ func (c *cluster) podAfterFault(fault http.HandlerFunc) pod {
 	return p
 }
 
-func TestBlindMemberSignsNothingThatAnotherObjectsTo(t *testing.T) {
+func TestMemberWithoutBeaconNodeSignsNoDisputedVote(t *testing.T) {
 	t.Parallel()
 	for danger, row := range map[string]struct {
 		state  beaconState
@@ -102,7 +102,7 @@ func TestRightVoteIsSignedWhenItsLateBlockArrives(t *testing.T) {
 	}
 }
 
-func TestMemberThatFailsWhileItWaitsCostsNoVote(t *testing.T) {
+func TestMemberFailureDuringConfirmationCostsNoVote(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"disconnects", "hangs", "fails"} {
 		withCluster(t, name, beacon.Enforce, [3]beaconState{late, late, late}, func(c *cluster) {
@@ -112,7 +112,7 @@ func TestMemberThatFailsWhileItWaitsCostsNoVote(t *testing.T) {
 	}
 }
 
-func TestVoteThatWaitsInVainIsCountedOnce(t *testing.T) {
+func TestUnconfirmedVoteIsCountedOnce(t *testing.T) {
 	t.Parallel()
 	withCluster(t, "enforce", beacon.Enforce, [3]beaconState{lacksBlock, healthy, healthy}, func(c *cluster) {
 		require.Contains(c, c.pod().sign(c.rightVote()).Body.String(), "the beacon nodes have no block of slot 400")
@@ -136,7 +136,7 @@ func TestWaitingVoteStaysWithItsMemberBehindALoadBalancer(t *testing.T) {
 	})
 }
 
-func TestBlindMemberCostsNoVote(t *testing.T) {
+func TestMemberWithoutBeaconNodeCostsNoVote(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []beacon.Mode{beacon.Strict, beacon.Enforce, beacon.Warn} {
 		for name, states := range map[string][3]beaconState{

@@ -85,7 +85,7 @@ func (p pod) timeToSign(request []byte) time.Duration {
 	return time.Since(began)
 }
 
-func TestBlockWaitsForATwinAndIsSignedAllTheSame(t *testing.T) {
+func TestBlockWaitsForATwinAndIsStillSigned(t *testing.T) {
 	t.Parallel()
 	for name, index := range map[string]int{"at a follower": 0, "at the leader": 2} {
 		withCluster(t, name, beacon.Warn, [3]beaconState{}, func(c *cluster) {

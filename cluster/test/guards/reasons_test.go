@@ -157,7 +157,7 @@ func literalCodesIn(t *testing.T, name string) (codes []string) {
 	return codes
 }
 
-func TestEveryReasonThroughTheProxy(t *testing.T) {
+func TestRefusalReasonsPassThroughTheProxy(t *testing.T) {
 	t.Parallel()
 	rows := maps.Clone(reasons)
 	for _, code := range otherCodes {

@@ -39,7 +39,7 @@ func factsOf(key wire.Key) keyFacts {
 	return facts
 }
 
-func TestAllListsAgreeOnEveryKindOfKey(t *testing.T) {
+func TestKeyCountsAgreeInAllLists(t *testing.T) {
 	t.Parallel()
 	l := launch(t, t.TempDir(), "--examples", "3", "--validators", "1", "--shared", "3",
 		"--node-flag=--rest-after-proof=1h").up()

@@ -22,8 +22,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// TestUsersOfEMCO has real nodes, API servers and kubectl. The test plays emcoctl and EMCO.
-func TestUsersOfEMCO(t *testing.T) {
+// TestEMCOWorkflowWorks has real nodes, API servers and kubectl. The test plays emcoctl and EMCO.
+func TestEMCOWorkflowWorks(t *testing.T) {
 	t.Parallel()
 	d := newCloudTest(t)
 	d.requireFilesOfEMCOWork(d.APIs()[0])

@@ -119,7 +119,7 @@ func sendMarker(t *testing.T, port int, text string) {
 }
 
 // The capture has both directions of the connections to its ports, and no others.
-func TestCapture(t *testing.T) {
+func TestCaptureHasOnlyItsPorts(t *testing.T) {
 	t.Parallel()
 	var listening []net.Listener
 	var ports []int
@@ -157,7 +157,7 @@ func TestCapture(t *testing.T) {
 }
 
 // Segments arrive twice, out of order and overlapping.
-func TestFlowIsPutInOrder(t *testing.T) {
+func TestCapturedFlowIsPutInOrder(t *testing.T) {
 	t.Parallel()
 	value := exampleSecret()
 	s := newSearcher([]secret{secretBytes("example", value)})
@@ -176,5 +176,5 @@ func TestFlowIsPutInOrder(t *testing.T) {
 	require.Equal(t, int64(2*len(value)+24), f.stream.size, "data after the gaps is searched")
 }
 
-// first returns the sequence number of byte i in TestFlowIsPutInOrder.
+// first returns the sequence number of byte i in TestCapturedFlowIsPutInOrder.
 func (*flow) first(i int) uint32 { return 0xffffffff - 9 + uint32(i) }

@@ -252,7 +252,7 @@ func TestReleasedExampleStaysReleasedAfterARestart(t *testing.T) {
 	require.NotContains(t, l.out.String(), "as keystores")
 }
 
-func TestOnceStopsAutomatically(t *testing.T) {
+func TestLauncherWithOnceStopsAutomatically(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	l := launch(t, dir, "--nodes", "1", "--examples", "1", "--once")

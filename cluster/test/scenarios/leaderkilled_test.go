@@ -22,7 +22,7 @@ import (
 // key. After the killed node has restarted, every node must list the keys and sign, and the
 // followers must redirect.
 
-func TestLeaderIsKilledDuringDeposits(t *testing.T) {
+func TestLeaderKillCausesNoDoubleDeposit(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	l := launch(t, dir).up()

@@ -23,10 +23,10 @@ const (
 	everythingIsLost = "Everything is lost"
 )
 
-// TestOldClusterSignsAndPaysNothingAfterAMoveByBackup follows the manual, and then starts the old
+// TestRestoreOnNewMachinesStopsTheOldCluster follows the manual, and then starts the old
 // machines again. The requests that they refuse are served before the move, and by the new cluster
 // after it.
-func TestOldClusterSignsAndPaysNothingAfterAMoveByBackup(t *testing.T) {
+func TestRestoreOnNewMachinesStopsTheOldCluster(t *testing.T) {
 	t.Parallel()
 	m := startOldMachines(t)
 	m.mustRun(nil, m.book.take(t, replaceAll, "keysteward tls init"))

@@ -92,7 +92,7 @@ func attribute(s *tracepb.Span, key string) string {
 
 // One trace, and one request ID in the logs, connect a client's request with the commit and with
 // the deposit transactions.
-func TestRequestIsFollowedToItsDeposits(t *testing.T) {
+func TestRequestIsTracedToItsDeposits(t *testing.T) {
 	t.Parallel()
 	traces := newReceiver(t)
 	l := newLauncher(t, 3)

@@ -19,7 +19,7 @@ import (
 
 // A copy finds its original, and is killed as soon as it has written its mark. The original is then
 // lost. The copy starts neither at its own address nor at the original's, until it is recovered.
-func TestCopyIsKilledAfterItsMark(t *testing.T) {
+func TestOutdatedCopyStaysMarkedAfterAKill(t *testing.T) {
 	t.Parallel()
 	points := failpoint.Folder(t.TempDir())
 	l := newLauncherWithFailpoints(t, 2, points)

@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-func TestExampleValidatorsHaveRecoveredWhenARestartIsDone(t *testing.T) {
+func TestExampleValidatorsRecoverFromARestart(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	l := launch(t, dir, "--nodes", "1", "--validators", "1").up()
@@ -34,7 +34,7 @@ func TestExampleValidatorsHaveRecoveredWhenARestartIsDone(t *testing.T) {
 	l.signal(syscall.SIGTERM)
 	require.Zero(t, l.waitExit())
 
-	// While the validator stays stopped, the item is true.
+	// While the validator stays stopped, the item about missed duties is correct.
 	l = launch(t, dir).up()
 	require.Eventually(t, func() bool { return len(missedDuties()) > 0 }, patience, 200*time.Millisecond)
 	l.signal(syscall.SIGTERM)

@@ -67,9 +67,9 @@ func (d *runbookTest) allocate(t *testing.T, pod string, keys int) {
 	}, 2*patience, pollTime)
 }
 
-// TestRunbook runs the runbook's commands for keys, members and backups.
+// TestRunbookCommandsWork runs the runbook's commands for keys, members and backups.
 // TestQuorumIsLostAndRecovered covers the lost quorum.
-func TestRunbook(t *testing.T) {
+func TestRunbookCommandsWork(t *testing.T) {
 	t.Parallel()
 	d := newRunbookTest(t)
 	d.allocate(t, "before", 2)

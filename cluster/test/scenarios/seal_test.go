@@ -42,7 +42,7 @@ func (l *launcher) sealStatus(t *testing.T) (s sealStatus) {
 // A key-encryption key is replaced while the cluster runs: the new one is added and verified on
 // every node, and the old one is removed. Nodes that restart with only the new key disclose the
 // same secrets. A node with only the old key is sealed.
-func TestKeyEncryptionKeyIsReplaced(t *testing.T) {
+func TestKEKRotationReplacesTheKey(t *testing.T) {
 	t.Parallel()
 	l := newLauncher(t, 3)
 	next := l.Path("next-kek")

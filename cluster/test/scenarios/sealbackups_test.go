@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-func TestReplacedKeyIsStillNeededByOlderBackup(t *testing.T) {
+func TestRotatedKEKIsStillNeededByAnOlderBackup(t *testing.T) {
 	t.Parallel()
 	d := &backupTest{t: t, launcher: newLauncher(t, 1), folder: t.TempDir()}
 	flags := []string{"--backup-every", backupInterval.String(), "--backup-to", d.folder}

@@ -24,10 +24,10 @@ import (
 	"github.com/keysteward/keysteward/node/test/logtest"
 )
 
-// TestNoSecretIsFoundAnywhere creates every kind of secret in a cluster with TLS and debug logs,
+// TestSecretsLeakNowhere creates every kind of secret in a cluster with TLS and debug logs,
 // sends invalid requests and kills nodes. Then it searches for the secrets in data folders,
 // snapshots, logs, audit files, pages, metrics, errors, /proc and all traffic.
-func TestNoSecretIsFoundAnywhere(t *testing.T) {
+func TestSecretsLeakNowhere(t *testing.T) {
 	t.Parallel()
 	r := newSecretSearch(t)
 	r.createAllSecrets()

@@ -236,8 +236,8 @@ func exampleSecret() []byte {
 	return value
 }
 
-// TestSearchFindsSecrets searches for a value in all encodings.
-func TestSearchFindsSecrets(t *testing.T) {
+// TestSecretSearchFindsEveryEncoding searches for a value in all encodings.
+func TestSecretSearchFindsEveryEncoding(t *testing.T) {
 	t.Parallel()
 	value := exampleSecret()
 	s := secretBytes("example", value)
@@ -270,7 +270,7 @@ func TestSearchFindsSecrets(t *testing.T) {
 }
 
 // A secret is found in a stream however its writes are split.
-func TestSearchAcrossPieces(t *testing.T) {
+func TestSecretSearchSpansChunks(t *testing.T) {
 	t.Parallel()
 	value := exampleSecret()
 	s := newSearcher([]secret{secretBytes("example", value), secretBytes("other", []byte("not there at all"))})
@@ -285,7 +285,7 @@ func TestSearchAcrossPieces(t *testing.T) {
 }
 
 // A secret in a file, a log, a command line and an environment is found in these places only.
-func TestSearchFindsSecretsInFilesAndProcesses(t *testing.T) {
+func TestSecretSearchCoversFilesAndProcesses(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	text := hex.EncodeToString(exampleSecret())

@@ -62,7 +62,7 @@ func (p *signingPod) epoch(after int64) int64 {
 	return (chain.Slot(time.Now())/chain.SlotsPerEpoch + after) * chain.SlotsPerEpoch
 }
 
-func TestRemoteSignerMovesKeysAndStopsWithoutMajority(t *testing.T) {
+func TestRemoteSignerMovesKeysAndNeedsAQuorum(t *testing.T) {
 	t.Parallel()
 	l := newLauncher(t, 3, withTLS)
 	require.NoError(t, l.StartNodes(t.Context()))

@@ -38,11 +38,11 @@ const (
 // timeToGenesis must cover steps 2 to 4 on a busy machine.
 const timeToGenesis = 90 * time.Second
 
-// TestRunATestNetwork runs the keysteward commands of docs/start/test-network.md as they are
-// printed, except for the login, and compares their output with the page. There is no Kubernetes:
-// helm only renders the charts, and real processes take the place of the pods. The execution client
-// is real. The beacon node and the validator clients are simulated.
-func TestRunATestNetwork(t *testing.T) {
+// TestManualForTestNetworksWorks runs the keysteward commands of docs/start/test-network.md as they
+// are printed, except for the login, and compares their output with the page. There is no
+// Kubernetes: helm only renders the charts, and real processes take the place of the pods. The
+// execution client is real. The beacon node and the validator clients are simulated.
+func TestManualForTestNetworksWorks(t *testing.T) {
 	t.Parallel()
 	n := newTestNetwork(t)
 	n.follow("1. Create the genesis state")

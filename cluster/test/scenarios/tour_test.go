@@ -70,11 +70,11 @@ keysteward clouds terminate shop blog --wait
 keysteward clouds delete shop blog
 `
 
-// TestTour runs the numbered steps of docs/start/getting-started.md and the page on the HTTP API,
-// and compares their output with the pages. Then it runs the steps again in the same folder, where
-// the Kubernetes cluster is new, and the cloud of the API's page is still live. Only the second run
-// ends with the clean-up.
-func TestTour(t *testing.T) {
+// TestManualForGettingStartedWorks runs the numbered steps of docs/start/getting-started.md and the
+// page on the HTTP API, and compares their output with the pages. Then it runs the steps again in
+// the same folder, where the Kubernetes cluster is new, and the cloud of the API's page is still
+// live. Only the second run ends with the clean-up.
+func TestManualForGettingStartedWorks(t *testing.T) {
 	t.Parallel()
 	root, err := programs.Root()
 	require.NoError(t, err)

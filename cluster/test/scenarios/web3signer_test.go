@@ -37,10 +37,10 @@ const (
 	poolsPage      = "docs/validators/shared-pools.md"
 )
 
-// TestComingFromWeb3Signer runs every command of the page on three servers with TLS. It moves the
-// validators with key files first, then those in a real Vault, and then all of them back.
+// TestMigrationFromWeb3Signer runs every command of the page on three servers with TLS. It moves
+// the validators with key files first, then those in a real Vault, and then all of them back.
 // Web3Signer, the beacon node and the validator client are simulated.
-func TestComingFromWeb3Signer(t *testing.T) {
+func TestMigrationFromWeb3Signer(t *testing.T) {
 	t.Parallel()
 	m := startMove(t)
 	m.prepare()

@@ -16,7 +16,7 @@ import (
 // All nodes are upgraded under load with a held feature level, and all return to the last release.
 // If that has the present level, nothing is held, so earlier releases are tested too, back to the
 // last one with a lower level.
-func TestUpgradeWithHeldLevelIsTakenBack(t *testing.T) {
+func TestUpgradeWithHeldLevelIsRolledBack(t *testing.T) {
 	t.Parallel()
 	for _, from := range slices.Backward(releases) {
 		t.Run(from.name(), func(t *testing.T) {

@@ -208,7 +208,7 @@ func (c *cluster) lives() {
 	}
 }
 
-func TestBackupUnderLoadAndBack(t *testing.T) {
+func TestBackupAndRestoreUnderLoad(t *testing.T) {
 	t.Parallel()
 	kek := kekOf(t, "1")
 	c := bootstrap(t, kek)

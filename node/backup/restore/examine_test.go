@@ -49,7 +49,7 @@ func stateFile(t *testing.T, change func(stream []byte) []byte) []byte {
 func same(stream []byte) []byte { return stream }
 
 // The leader checks the state in a genuine file before it proposes anything.
-func TestExamine(t *testing.T) {
+func TestRestoreChecksTheBackupFirst(t *testing.T) {
 	t.Parallel()
 	level1 := fsm.New()
 	entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{
@@ -98,7 +98,7 @@ func TestExamine(t *testing.T) {
 }
 
 // The feature level of a new cluster is raised automatically.
-func TestAwaitLevel(t *testing.T) {
+func TestRestoreAwaitsTheFeatureLevel(t *testing.T) {
 	t.Parallel()
 	at := func(level uint32) *fsm.View {
 		m := fsm.New()

@@ -59,7 +59,7 @@ func (o *deposedLeader) apply(cmd *fsmpb.Command) error {
 
 // The next session drops staged parts, so a restore that has not finished by then never will. The
 // caller learns this immediately and can retry.
-func TestOutcomeIsKnownWithTheNextSession(t *testing.T) {
+func TestRestoreOutcomeIsKnownInTheNextSession(t *testing.T) {
 	t.Parallel()
 	file := stateFile(t, same)
 	for name, last := range map[string]bool{"it happened": true, "it never will": false} {

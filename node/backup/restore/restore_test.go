@@ -82,7 +82,7 @@ func receive(t *testing.T, r *Restorer, file []byte) *File {
 	return f
 }
 
-func TestReceive(t *testing.T) {
+func TestRestoreReceivesOneBackupAtATime(t *testing.T) {
 	t.Parallel()
 	r := newRestorer(t)
 	f := receive(t, r, fileOf(t, 1000))
@@ -97,7 +97,7 @@ func TestReceive(t *testing.T) {
 }
 
 // After any error, no file is left on the disk, and the next restore is accepted.
-func TestReceiveFails(t *testing.T) {
+func TestFailedUploadLeavesNoFile(t *testing.T) {
 	t.Parallel()
 	file := fileOf(t, 5000)
 	gone := errors.New("the caller is gone")
@@ -295,7 +295,7 @@ func TestRestoreAfterErrors(t *testing.T) {
 
 // If the outcome of the last command is unknown, it is read from the state. If the state does not
 // show it either, staged parts stay.
-func TestEndOfUnknownOutcome(t *testing.T) {
+func TestRestoreOfUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	file := fileOf(t, 10)
 	timetest.Run(t, func(t *testing.T) {
@@ -315,7 +315,7 @@ func TestEndOfUnknownOutcome(t *testing.T) {
 }
 
 // A file changes on the disk after it was checked.
-func TestFileThatChangesOnDisk(t *testing.T) {
+func TestRestoreDetectsAFileThatChanges(t *testing.T) {
 	t.Parallel()
 	f := receive(t, newRestorer(t), fileOf(t, 2*fsm.MaxStagePart))
 	_, err := f.file.WriteAt([]byte("?"), fsm.MaxStagePart+4000)
@@ -327,7 +327,7 @@ func TestFileThatChangesOnDisk(t *testing.T) {
 	require.Equal(t, 1, m.abandoned)
 }
 
-func TestCheckOfNewerStates(t *testing.T) {
+func TestRestoreRefusesANewerFormatOrLevel(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*backup.Manifest){
 		"stream": func(m *backup.Manifest) { m.SnapshotFormat = fsm.SnapshotFormat + 1 },

@@ -118,7 +118,7 @@ func TestScheduleIntoABucket(t *testing.T) {
 	require.Equal(t, "s3://backups/a/b", s.Status().To)
 }
 
-func TestBucketTroubles(t *testing.T) {
+func TestBucketErrors(t *testing.T) {
 	t.Parallel()
 	g := newGateway(t).open(t, minio.Options{})
 	wrong := filepath.Join(t.TempDir(), "wrong")

@@ -85,7 +85,7 @@ func requireStores(t *testing.T, place Store) {
 	}
 }
 
-func TestFolderTroubles(t *testing.T) {
+func TestFolderErrors(t *testing.T) {
 	t.Parallel()
 	missing := NewFolder(filepath.Join(t.TempDir(), "unmounted"))
 	_, err := missing.List(t.Context())

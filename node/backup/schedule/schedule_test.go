@@ -153,7 +153,7 @@ func TestBackupWithAFutureTime(t *testing.T) {
 	})
 }
 
-func TestFailures(t *testing.T) {
+func TestFailedBackupsAreReported(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		trouble func(m *memory, v *testSealer)
@@ -279,7 +279,7 @@ func TestClusterWithoutKeyring(t *testing.T) {
 }
 
 // Pauses between retries grow up to half an hour.
-func TestRetries(t *testing.T) {
+func TestRetriesBackOff(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		m := newMemory()
@@ -311,7 +311,7 @@ func TestFailedRemovalOfOldBackups(t *testing.T) {
 }
 
 // A store that hangs and ignores its context does not prevent the end of a session.
-func TestHangingStore(t *testing.T) {
+func TestHangingStoreDoesNotBlockTheSession(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		m := newMemory()
@@ -342,7 +342,7 @@ func TestHangingStore(t *testing.T) {
 	})
 }
 
-func TestConfig(t *testing.T) {
+func TestInvalidConfigIsRejected(t *testing.T) {
 	t.Parallel()
 	good := Config{Store: newMemory(), Every: MinEvery, Create: maker(&testSealer{}).Prepare}
 	_, err := New(good)
@@ -358,7 +358,7 @@ func TestConfig(t *testing.T) {
 	}
 }
 
-func TestReasons(t *testing.T) {
+func TestFailureReasonsAreClassified(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, ReasonUnlike, reasonOf(fmt.Errorf("x: %w", backup.ErrTruncated)))
 	require.Equal(t, ReasonOther, reasonOf(errors.New("x")))

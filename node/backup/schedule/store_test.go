@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/node/backup"
 )
 
-func TestFilesHaveTheirKeys(t *testing.T) {
+func TestBackupsNameTheirKEKs(t *testing.T) {
 	t.Parallel()
 	store := NewFolder(t.TempDir())
 	at := time.Unix(1e9, 0)

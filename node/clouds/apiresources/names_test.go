@@ -8,7 +8,7 @@ import (
 )
 
 // The tests of package clouds check the catalog against real API servers.
-func TestNamesThatCanNeverMatch(t *testing.T) {
+func TestInvalidResourceNamesAreRejected(t *testing.T) {
 	t.Parallel()
 	verbIn := func(group string) func(string) error {
 		return func(verb string) error { return CheckVerb(verb, []string{group}) }

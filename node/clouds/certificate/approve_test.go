@@ -44,7 +44,7 @@ func set(kind certificates.RequestConditionType) func(*certificates.CertificateS
 	}
 }
 
-func TestObject(t *testing.T) {
+func TestCSRObjectIsValid(t *testing.T) {
 	t.Parallel()
 	object := certificate.Object(wanted())
 	require.Equal(t, "kubernetes.io/kube-apiserver-client", object.Spec.SignerName)
@@ -71,7 +71,7 @@ func TestObject(t *testing.T) {
 	require.Nil(t, certificate.Object(w).Spec.ExpirationSeconds)
 }
 
-func TestApprove(t *testing.T) {
+func TestCSRIsApprovedOnlyIfItIsOurs(t *testing.T) {
 	t.Parallel()
 	type object = certificates.CertificateSigningRequest
 	seconds := int32(7200)
@@ -199,7 +199,7 @@ func TestApprove(t *testing.T) {
 
 // A recorded CSR with unexpected content is not approved, although Kubernetes has exactly these
 // bytes.
-func TestApproveDistrustsTheRecord(t *testing.T) {
+func TestCSRApprovalDistrustsTheRecord(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*certificate.Wanted){
 		"name": func(w *certificate.Wanted) { w.CommonName = owner.CommonName("bob") },
@@ -219,7 +219,7 @@ func TestApproveDistrustsTheRecord(t *testing.T) {
 	require.ErrorIs(t, certificate.Approve(w, certificate.Object(w)), certificate.ErrForeign)
 }
 
-func TestApproval(t *testing.T) {
+func TestCSRApprovalChangesACopy(t *testing.T) {
 	t.Parallel()
 	before := held(nil)
 	approved := certificate.Approval(before, now)

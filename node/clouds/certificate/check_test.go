@@ -17,7 +17,7 @@ func issued(text []byte) certificate.Issued {
 	return certificate.Issued{PEM: text, SPKI: aliceKey().SPKI(), CommonName: name, Now: now}
 }
 
-func TestCheckAccepts(t *testing.T) {
+func TestValidCertificateIsAccepted(t *testing.T) {
 	t.Parallel()
 	leaf := func(change func(*x509.Certificate)) []byte { return clients().issue(aliceKey().Public(), change) }
 	under := append(between().issue(aliceKey().Public(), nil), between().pem()...)
@@ -64,7 +64,7 @@ func TestCheckAccepts(t *testing.T) {
 	}
 }
 
-func TestCheckRefuses(t *testing.T) {
+func TestInvalidCertificateIsRefused(t *testing.T) {
 	t.Parallel()
 	leaf := func(change func(*x509.Certificate)) []byte { return clients().issue(aliceKey().Public(), change) }
 	subject := func(s pkix.Name) []byte { return leaf(func(c *x509.Certificate) { c.Subject = s }) }
@@ -129,7 +129,7 @@ func TestCheckRefuses(t *testing.T) {
 
 // A cluster may sign client certificates with another CA than the one in its kubeconfig: the caller
 // gets an error and the certificate.
-func TestCheckOtherAuthority(t *testing.T) {
+func TestCertificateOfAnotherCAIsReported(t *testing.T) {
 	t.Parallel()
 	for what, c := range map[string]struct{ text, authority []byte }{
 		"another":           {clients().issue(aliceKey().Public(), nil), servers().pem()},

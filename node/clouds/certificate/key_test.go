@@ -38,7 +38,7 @@ func TestParseAlgorithm(t *testing.T) {
 	require.ErrorIs(t, err, certificate.ErrAlgorithm)
 }
 
-func TestKeys(t *testing.T) {
+func TestKeysRoundTrip(t *testing.T) {
 	t.Parallel()
 	for name, key := range map[certificate.Algorithm]certificate.Key{
 		certificate.ECDSAP256: generate(certificate.ECDSAP256),
@@ -89,7 +89,7 @@ func TestParseKeyRefuses(t *testing.T) {
 	}
 }
 
-func TestZero(t *testing.T) {
+func TestZeroErasesTheKey(t *testing.T) {
 	t.Parallel()
 	key := generate(certificate.ECDSAP256)
 	copied := key

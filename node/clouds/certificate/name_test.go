@@ -14,7 +14,7 @@ import (
 
 // Bindings of existing clusters contain these names, so they must never change. The digits were
 // computed independently, with Python's hashlib.
-func TestNamesStay(t *testing.T) {
+func TestNamesNeverChange(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, "alice:a19b220a86c01872", certificate.CommonName("id", "p", "c", "alice", 7))
 	require.Equal(t, "976008f5cf596beb", certificate.CloudID("id", "p", "c"))
@@ -58,7 +58,7 @@ func anyIdentity(t *rapid.T, label string) identity {
 	}
 }
 
-func TestCommonNames(t *testing.T) {
+func TestCommonNamesAreDistinct(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		a := anyIdentity(t, "a")
@@ -66,7 +66,8 @@ func TestCommonNames(t *testing.T) {
 		require.LessOrEqual(t, len(a.name()), 64)
 		require.True(t, utf8.ValidString(a.name()) || !utf8.ValidString(a.user))
 		require.Equal(t, a == b, a.name() == b.name())
-		// A part that moves to its neighbor, and another generation.
+		// The name must change if a character moves to the neighboring part, or if the generation
+		// changes.
 		if a.project != "" {
 			moved := a
 			moved.cluster = a.cluster + a.project[:1]
@@ -79,7 +80,7 @@ func TestCommonNames(t *testing.T) {
 	})
 }
 
-func TestObjectNames(t *testing.T) {
+func TestObjectNamesAreValidAndDistinct(t *testing.T) {
 	t.Parallel()
 	type object struct {
 		generation uint64
@@ -107,7 +108,7 @@ func TestObjectNames(t *testing.T) {
 	})
 }
 
-func TestRequestNames(t *testing.T) {
+func TestCSRNamesAreValidAndDistinct(t *testing.T) {
 	t.Parallel()
 	called := rapid.StringMatching(`([A-Za-z0-9][-A-Za-z0-9_.]{0,126})?[A-Za-z0-9]`)
 	rapid.Check(t, func(t *rapid.T) {

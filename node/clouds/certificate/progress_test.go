@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
-func TestProgress(t *testing.T) {
+func TestCSRProgressIsRead(t *testing.T) {
 	t.Parallel()
 	type object = certificates.CertificateSigningRequest
 	all := func(changes ...func(*object)) func(*object) {

@@ -25,7 +25,7 @@ func foreignRequest(t *testing.T, key certificate.Key, template *x509.Certificat
 	return der
 }
 
-func TestRequestAsksForNothingElse(t *testing.T) {
+func TestCSRAsksForNothingElse(t *testing.T) {
 	t.Parallel()
 	parsed, err := x509.ParseCertificateRequest(request())
 	require.NoError(t, err)
@@ -37,7 +37,7 @@ func TestRequestAsksForNothingElse(t *testing.T) {
 	require.Empty(t, rest)
 }
 
-func TestCheckRequest(t *testing.T) {
+func TestInvalidCSRIsRefused(t *testing.T) {
 	t.Parallel()
 	named := func(subject pkix.Name) *x509.CertificateRequest { return &x509.CertificateRequest{Subject: subject} }
 	with := func(change func(*x509.CertificateRequest)) *x509.CertificateRequest {

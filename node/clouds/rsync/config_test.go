@@ -38,7 +38,7 @@ func TestInvalidConfig(t *testing.T) {
 	}
 }
 
-func TestRequestForAnotherIdentityIsNotAdded(t *testing.T) {
+func TestCSRForAnotherIdentityIsNotAdded(t *testing.T) {
 	t.Parallel()
 	key, err := certificate.GenerateKey(certificate.ECDSAP256)
 	require.NoError(t, err)

@@ -23,7 +23,7 @@ import (
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
-func TestConfig(t *testing.T) {
+func TestInvalidConfigIsRejected(t *testing.T) {
 	t.Parallel()
 	good := Config{URL: "https://user:hunter2@beacon.example:5052/key/", Network: testNetwork}
 	require.NoError(t, good.Check())

@@ -59,7 +59,7 @@ func TestOnlyChangesAreProposed(t *testing.T) {
 	require.Empty(t, c.status(keys[1]))
 }
 
-func TestRetiredKeys(t *testing.T) {
+func TestExitedOrSlashedKeysAreRetired(t *testing.T) {
 	t.Parallel()
 	for name, x := range map[string]struct {
 		head, finalized string
@@ -141,7 +141,7 @@ func TestKeyIsRetiredWhenItsExitIsFinal(t *testing.T) {
 	require.Empty(t, s.Take("/validators"), "there is nothing left to learn of it")
 }
 
-func TestInvalidProofs(t *testing.T) {
+func TestUnreliableAnswersRetireNoKey(t *testing.T) {
 	t.Parallel()
 	for name, x := range map[string]struct {
 		change func(*server)
@@ -292,7 +292,7 @@ func TestBatchesCoverEveryKey(t *testing.T) {
 	require.Empty(t, s.Take("/validators"))
 }
 
-func TestFailedProposals(t *testing.T) {
+func TestScanEndsOnlyAfterAnUncertainProposal(t *testing.T) {
 	t.Parallel()
 	for name, x := range map[string]struct {
 		err   error

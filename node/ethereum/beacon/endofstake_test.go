@@ -166,7 +166,7 @@ func TestCredentialsAreRecordedWhenTheyChange(t *testing.T) {
 	require.Empty(t, c.proposals())
 }
 
-func TestIncomingStake(t *testing.T) {
+func TestIncomingStakeIsReadFromBothQueues(t *testing.T) {
 	t.Parallel()
 	r := newReplay(t)
 	r.giveValidators(1, "active_exiting", "95")

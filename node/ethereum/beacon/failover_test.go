@@ -54,7 +54,8 @@ func TestNextBeaconNodeTakesOver(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, "exited_unslashed", v.Status)
 			good.Close()
-			// Otherwise it would serve as the last resort.
+			// A node that only lags would still be used as the last resort, so it must now be
+			// syncing.
 			bad.Set(func(s *server) { s.Syncing = s.Syncing || s.Lag > 0 })
 			_, err = e.Validator(t.Context(), validator.PublicKey(keys[0]))
 			require.ErrorContains(t, err, bad.Listener.Addr().String())
@@ -81,7 +82,7 @@ func TestUnusableBeaconNodesAreReported(t *testing.T) {
 	require.Empty(t, problems, "only a leader reports them")
 }
 
-func TestBeaconNodesAreJudgedByTheirHeads(t *testing.T) {
+func TestBeaconNodesAreRatedByTheirHeads(t *testing.T) {
 	t.Parallel()
 	const present = 100
 	clock := beaconapi.Clock{Genesis: time.Unix(0, 0), Slot: time.Second, PerEpoch: 8}

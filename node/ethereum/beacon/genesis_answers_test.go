@@ -27,7 +27,7 @@ func TestSilentBeaconNodeDoesNotHideTheMajority(t *testing.T) {
 	})
 }
 
-func TestResetIsNoticedAfterTheRootWasRecorded(t *testing.T) {
+func TestChainResetIsNoticedAfterTheRootWasRecorded(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		state := upToDate()
@@ -68,14 +68,14 @@ func TestIncompleteGenesisIsNoAnswer(t *testing.T) {
 	}
 }
 
-func TestNoBeaconNodeIsAskedWhetherAPastGenesisIsToCome(t *testing.T) {
+func TestPastGenesisNeedsNoBeaconNode(t *testing.T) {
 	t.Parallel()
 	g, nodes := genesisOn(t, 100, 100)
 	require.False(t, g.IsToCome(t.Context()))
 	require.Empty(t, nodes["node0"].Take("/syncing"))
 }
 
-func TestBeaconNodeWithoutASyncStatusDoesNotShowThatGenesisIsToCome(t *testing.T) {
+func TestFutureGenesisNeedsASyncStatus(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		genesis := time.Now().Add(time.Hour).Unix()
@@ -85,7 +85,7 @@ func TestBeaconNodeWithoutASyncStatusDoesNotShowThatGenesisIsToCome(t *testing.T
 	})
 }
 
-func TestBeaconNodeWithoutAValidGenesisObjectsOnlyIfItSyncs(t *testing.T) {
+func TestInvalidGenesisObjectsOnlyFromASyncingNode(t *testing.T) {
 	t.Parallel()
 	for _, isSyncing := range []bool{false, true} {
 		timetest.Run(t, func(t *testing.T) {

@@ -68,7 +68,7 @@ func upToDate() *fsmtest.State {
 	return state
 }
 
-func TestNoSingleOddAnswerIsRecorded(t *testing.T) {
+func TestGenesisIsNotRecordedFromOneOddAnswer(t *testing.T) {
 	t.Parallel()
 	// A beacon node with the time 0 gives no usable answer.
 	for name, c := range map[string]struct {
@@ -201,7 +201,7 @@ func TestForeignBeaconNodeIsNamedWhileItSyncs(t *testing.T) {
 	require.NotContains(t, probe(t.Context(), client).Error(), "reset")
 }
 
-func TestGenesisIsToComeOnlyIfNothingContradicts(t *testing.T) {
+func TestFutureGenesisNeedsAllAnswersToAgree(t *testing.T) {
 	t.Parallel()
 	type node = *beacontest.Node
 	stuck := beacontest.Reply("/syncing", beacontest.Answer{

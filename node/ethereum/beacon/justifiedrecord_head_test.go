@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
-func TestOnlyTheCheckpointsCountIfABeaconNodeNamesNoHead(t *testing.T) {
+func TestJustifiedEpochWithoutAHeadUsesCheckpoints(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		state := upToDate()

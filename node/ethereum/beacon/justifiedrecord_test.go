@@ -90,7 +90,7 @@ func votesWithHeadAt(slot uint64) func(*beacontest.Node) {
 	}
 }
 
-func TestHighestJustifiedEpochOfAnyNodeOfTheNetworkIsRecorded(t *testing.T) {
+func TestHighestJustifiedEpochIsRecorded(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		change func(*beacontest.Node)

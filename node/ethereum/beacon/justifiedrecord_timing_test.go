@@ -33,7 +33,7 @@ func TestRecorderNeverAsksForAVoteBeforeALateBlock(t *testing.T) {
 	}
 }
 
-func TestRecorderAsksInTheLastThirdOfEachSlotWithoutABlock(t *testing.T) {
+func TestRecorderAsksLateInASlotWithoutABlock(t *testing.T) {
 	t.Parallel()
 	for name, faults := range map[string]beacontest.Faults{
 		"healthy":               {},
@@ -56,7 +56,7 @@ func TestRecorderAsksInTheLastThirdOfEachSlotWithoutABlock(t *testing.T) {
 	}
 }
 
-func TestRecorderThatIsDelayedIntoTheNextSlotWaitsAgain(t *testing.T) {
+func TestDelayedRecorderWaitsAgain(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		r := newRecording(t)

@@ -56,7 +56,7 @@ func watchedFinality(t *testing.T, cfg Config) Finality {
 	return w.Summary().Outlook.Finality
 }
 
-func TestMinorityOfBeaconNodesDoesNotDecideWhatIsJustified(t *testing.T) {
+func TestJustifiedEpochIsNotDecidedByAMinority(t *testing.T) {
 	t.Parallel()
 	type changes = []func(*beacontest.Node)
 	healthy := justifying(99)

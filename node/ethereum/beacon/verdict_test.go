@@ -29,7 +29,7 @@ func (r *replay) giveValidators(prefix byte, status, withdrawable string) {
 	r.give(pathValidators, "["+source+","+beacontest.NewValidator(1, "active_ongoing").JSON(targetKey)+"]")
 }
 
-func TestWhatTheBeaconChainDidWithARequest(t *testing.T) {
+func TestStakeChangeResultIsReadFromTheChain(t *testing.T) {
 	t.Parallel()
 	const (
 		active  = "active_ongoing"
@@ -131,7 +131,7 @@ func TestWhatTheBeaconChainDidWithARequest(t *testing.T) {
 	}
 }
 
-func TestFullQueuesAndTooLittleStakeAreObstacles(t *testing.T) {
+func TestStakeChangeIsBlockedByQueuesOrLowStake(t *testing.T) {
 	t.Parallel()
 	r := newReplay(t)
 	e := r.exits()

@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-func TestOnlyRequestsDependOnTheQueueOfWithdrawals(t *testing.T) {
+func TestWithdrawalQueueIsReadOnlyForRequests(t *testing.T) {
 	t.Parallel()
 	r := newReplay(t)
 	r.giveValidators(2, "active_ongoing", "95")

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestFinalBlock(t *testing.T) {
+func TestFinalizedBlockIsChosen(t *testing.T) {
 	t.Parallel()
 	tests := map[string]struct {
 		head          uint64

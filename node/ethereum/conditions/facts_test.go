@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestOnlyAKeyThatAnOperatorRetiredFromTheSeedsOwnRangeMayBeAnotherTeams(t *testing.T) {
+func TestRetiredSeedKeyMayBelongToAnotherTeam(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		reason string

@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestEveryCellIsDecided(t *testing.T) {
+func TestConditionTableHasEveryCell(t *testing.T) {
 	t.Parallel()
 	codes := make(map[string]bool)
 	for c := range conditionCount {

@@ -30,14 +30,14 @@ func (h *headState) validators(
 	return nil, keys, h.err
 }
 
-func TestFailedLookupInTheHeadStateIsAnError(t *testing.T) {
+func TestHeadStateLookupFailureIsAnError(t *testing.T) {
 	t.Parallel()
 	head := &headState{err: errors.New("down")}
 	_, err := head.index().AtGenesis(t.Context(), validator.PublicKey{1})
 	require.ErrorIs(t, err, head.err)
 }
 
-func TestAnswersOfTheHeadStateExpireWithTheOldest(t *testing.T) {
+func TestHeadStateCacheExpiresWithItsOldestAnswer(t *testing.T) {
 	t.Parallel()
 	head := new(headState)
 	x := head.index()
@@ -56,7 +56,7 @@ func TestAnswersOfTheHeadStateExpireWithTheOldest(t *testing.T) {
 	require.Equal(t, 3, head.asked)
 }
 
-func TestTooManyAnswersOfTheHeadStateAreNotKept(t *testing.T) {
+func TestHeadStateCacheIsBounded(t *testing.T) {
 	t.Parallel()
 	head := new(headState)
 	x := head.index()

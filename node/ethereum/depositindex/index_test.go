@@ -207,7 +207,7 @@ func TestOldCheckpointsAreDropped(t *testing.T) {
 	require.Equal(t, last-97*(recentCheckpoints-1), read[len(read)-recentCheckpoints].number)
 }
 
-func TestDrain(t *testing.T) {
+func TestDrainReturnsAddedKeys(t *testing.T) {
 	t.Parallel()
 	s := newIndexScene(t, 5, 1)
 	x := s.open()

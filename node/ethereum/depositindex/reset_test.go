@@ -12,7 +12,7 @@ import (
 
 // The replicated state has no account on the chain, so there cannot be a second deposit: all
 // blocks are read again.
-func TestResetChainOfAnUnusedCluster(t *testing.T) {
+func TestChainResetOfAnUnusedCluster(t *testing.T) {
 	t.Parallel()
 	s := newIndexScene(t, 300, 1)
 	x := s.open()

@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
-func TestAcceptedRangeIsRemembered(t *testing.T) {
+func TestAcceptedBlockRangeIsRemembered(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		s := newIndexScene(t, 5000, 0)

@@ -65,7 +65,7 @@ func readable(t require.TestingT, path string, events int) bool {
 	return true
 }
 
-func TestDamagedIndex(t *testing.T) {
+func TestDamagedIndexIsDetected(t *testing.T) {
 	t.Parallel()
 	const events = 300
 	path := filepath.Join(t.TempDir(), "events.db")
@@ -113,7 +113,7 @@ func hashOf(i int) []byte { h := sampleEvent(i).BlockHash; return h[:] }
 func keyOf(i int) []byte { k := sampleEvent(i).Key; return k[:] }
 
 // A file with changed bytes is rejected, or its content has not changed.
-func TestAnyDamage(t *testing.T) {
+func TestRandomDamageIsDetected(t *testing.T) {
 	t.Parallel()
 	const events = 200
 	folder := t.TempDir()
@@ -185,7 +185,7 @@ func TestIndexDamagedWhileOpenIsRebuilt(t *testing.T) {
 }
 
 // The sum does not depend on the order of changes, and forgets what was taken away.
-func TestRowsSum(t *testing.T) {
+func TestChecksumIgnoresTheOrderOfChanges(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		rows := rapid.SliceOfNDistinct(rapid.StringN(1, 5, -1), 1, 10, rapid.ID[string]).Draw(t, "rows")

@@ -328,7 +328,7 @@ func BenchmarkFirstDeposit(b *testing.B) {
 	}
 }
 
-func TestNoDepositIsSignedFromACachedAnswer(t *testing.T) {
+func TestCachedBeaconAnswerCausesNoDoubleDeposit(t *testing.T) {
 	t.Parallel()
 	s := freshScene(t, chaintest.NewChain(t), 1)
 	b := s.useBeacon(0, 0)

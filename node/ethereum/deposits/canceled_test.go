@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/chaintest"
 )
 
-func TestCanceledDepositIsNotSignedAgainAfterTheFlagsWereCorrected(t *testing.T) {
+func TestCanceledDepositIsNotSignedAgain(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.Confirmations = 3 })
 	s.RaiseFeatureLevel()

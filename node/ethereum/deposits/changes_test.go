@@ -80,7 +80,7 @@ func (s *scene) paidETH(key []byte) (amounts []uint64) {
 
 // A block's header commits to the requests that the system contracts pass to the beacon chain
 // (EIP-7685).
-func TestRequestsReachTheBeaconChain(t *testing.T) {
+func TestStakeChangesReachTheBeaconChain(t *testing.T) {
 	t.Parallel()
 	chaintest.OnEachFork(t, func(t *testing.T, c *chaintest.Chain) {
 		s, key := stakedScene(t, c, 1)
@@ -193,7 +193,7 @@ func TestTopUpSharesNoncesWithDepositsAndSurvivesAReorg(t *testing.T) {
 	})
 }
 
-func TestChangeWhoseNonceIsTakenIsNeverRepeated(t *testing.T) {
+func TestStakeChangeWithATakenNonceIsNeverRepeated(t *testing.T) {
 	t.Parallel()
 	s, key := stakedScene(t, chaintest.NewChain(t), 1)
 	s.planChange("x", topUpOf(key, 5))

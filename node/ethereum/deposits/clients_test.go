@@ -48,7 +48,7 @@ func newPair(t *testing.T, first, second *chaintest.Chain, number int, changes .
 
 func host(f *chaintest.Front) string { return strings.TrimPrefix(f.URL, "http://") }
 
-// reading are methods whose results an iteration uses.
+// reading has the JSON-RPC methods on whose results an iteration bases its decisions.
 var reading = []string{
 	"eth_getTransactionCount", "eth_getTransactionReceipt", "eth_getLogs", "eth_getBalance", "eth_estimateGas",
 }
@@ -57,7 +57,7 @@ func believes(methods []string) bool {
 	return slices.ContainsFunc(methods, func(m string) bool { return slices.Contains(reading, m) })
 }
 
-func TestFailover(t *testing.T) {
+func TestExecutionClientFailover(t *testing.T) {
 	t.Parallel()
 	c := chaintest.NewChain(t)
 	s := newPair(t, c, c, 1, func(cfg *Config) { cfg.InFlight = 2 })
@@ -233,7 +233,7 @@ func TestDepositsWaitWhileTheOnlyClientSyncs(t *testing.T) {
 	s.requirePaid(1)
 }
 
-func TestClientsDisagree(t *testing.T) {
+func TestExecutionClientsDisagree(t *testing.T) {
 	t.Parallel()
 	c := chaintest.NewChain(t)
 	other := chaintest.NewChain(t, func(alloc types.GenesisAlloc) {

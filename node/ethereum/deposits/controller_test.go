@@ -18,7 +18,7 @@ import (
 // patience is the timeout of waits in tests.
 const patience = 30 * time.Second
 
-func TestOneDepositPerKey(t *testing.T) {
+func TestKeyGetsNoDoubleDeposit(t *testing.T) {
 	t.Parallel()
 	chaintest.OnEachFork(t, func(t *testing.T, c *chaintest.Chain) {
 		s := freshScene(t, c, 1)
@@ -54,7 +54,7 @@ func mustSeed(t *testing.T, s *scene) *validator.Seed {
 }
 
 // More deposits are in flight than fit into one JSON-RPC batch.
-func TestManyInFlight(t *testing.T) {
+func TestManyDepositsInFlight(t *testing.T) {
 	t.Parallel()
 	const keys = 120
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) {
@@ -85,7 +85,7 @@ func TestGenerateManyKeys(t *testing.T) {
 }
 
 // Run handles requests that arrive while it runs, and ends with its context.
-func TestRun(t *testing.T) {
+func TestRunHandlesRequestsUntilItsContextEnds(t *testing.T) {
 	t.Parallel()
 	chaintest.InVirtualTime(t, func(t *testing.T, c *chaintest.Chain) {
 		registry := prometheus.NewPedanticRegistry()

@@ -92,8 +92,8 @@ func (x *trap) run(ctx context.Context, s *scene, d *Controller, in *fsmtest.Ses
 	}
 }
 
-// TestFaultsAtEveryStep, which needs the tag integration, leaves no step out.
-func TestFaultsAtEveryFifthStep(t *testing.T) {
+// TestFaultAtEveryStepCausesNoDoubleDeposit, which needs the tag integration, leaves no step out.
+func TestFaultAtEveryFifthStepCausesNoDoubleDeposit(t *testing.T) {
 	t.Parallel()
 	testFaults(t, 5)
 }
@@ -154,7 +154,8 @@ func (s *scene) trouble() {
 	s.Front.Refusing(s.cheap)
 }
 
-// cheap reports whether the call sends a transaction while one was not replaced.
+// cheap reports whether the call sends a transaction while some open deposit has not been replaced
+// yet.
 func (s *scene) cheap(call chaintest.Call) bool {
 	if call.Method != "eth_sendRawTransaction" {
 		return false
@@ -278,7 +279,7 @@ func testLeaderIsPaused(t *testing.T, stride int) {
 }
 
 // One of the leaders does not know that its session has ended.
-func TestTwoLeadersAtOnce(t *testing.T) {
+func TestTwoLeadersCauseNoDoubleDeposit(t *testing.T) {
 	t.Parallel()
 	s := freshScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.InFlight = 3 })
 	s.Ask("a", 8)

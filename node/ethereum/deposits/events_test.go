@@ -99,7 +99,7 @@ func asksAt(call chaintest.Call, block string) bool {
 	return call.Method == "eth_call" && len(call.Params) == 2 && string(call.Params[1]) == `"`+block+`"`
 }
 
-func TestStartBlock(t *testing.T) {
+func TestStartBlockIsValidated(t *testing.T) {
 	t.Parallel()
 	c := chaintest.NewChain(t)
 	c.History(3)

@@ -8,7 +8,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/chaintest"
 )
 
-func TestFaultsAtEveryStep(t *testing.T) {
+func TestFaultAtEveryStepCausesNoDoubleDeposit(t *testing.T) {
 	t.Parallel()
 	testFaults(t, 1)
 }

@@ -48,7 +48,7 @@ func TestFormatETHIsExact(t *testing.T) {
 	})
 }
 
-func TestFees(t *testing.T) {
+func TestFeesRespectTheCap(t *testing.T) {
 	t.Parallel()
 	at := func(base, tip int64) chainView {
 		return chainView{Status: chain.Status{Head: &chain.Block{BaseFee: (*hexutil.Big)(gwei(base))}}, tip: gwei(tip)}

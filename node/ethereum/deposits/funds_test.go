@@ -87,7 +87,7 @@ func TestFundsUpdatesAreLimited(t *testing.T) {
 	require.True(t, logged(), "the price of gas is of yesterday")
 }
 
-func TestFundsChanged(t *testing.T) {
+func TestFundsAreUpdatedOnlyOnAChange(t *testing.T) {
 	t.Parallel()
 	old := &fsmpb.Funds{BalanceWei: "1", GasPriceWei: "7", Block: 3, WallMs: 9}
 	for name, test := range map[string]struct {
@@ -113,7 +113,7 @@ func TestFundsChanged(t *testing.T) {
 	}
 }
 
-func TestMaxCost(t *testing.T) {
+func TestMaxCostOfADeposit(t *testing.T) {
 	t.Parallel()
 	s := &scene{Cluster: statetest.NewCluster(t), t: t, cfg: Config{AmountGwei: 2_048_000_000_000}}
 	p := &depositIteration{Controller: s.controller(), session: s.Begin()}

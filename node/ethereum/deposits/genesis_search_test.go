@@ -88,7 +88,7 @@ type refusingSession struct {
 
 func (s refusingSession) Propose(context.Context, *fsmpb.Command) (any, error) { return nil, s.err }
 
-func TestSeedIsDecryptedOnlyForAGenesisSearchThatIsUsefulAndPossible(t *testing.T) {
+func TestGenesisSearchDecryptsTheSeedOnlyIfNeeded(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		change   func(*genesisScene)
@@ -186,7 +186,7 @@ func TestNewLeaderDoesNotAdoptGenesisValidatorsAgain(t *testing.T) {
 }
 
 // One lookup has the last key of the first range and the first key of the second.
-func TestGenesisSearchSkipsTheIndexesBetweenTwoStartIndexes(t *testing.T) {
+func TestGenesisSearchSkipsBetweenStartIndexes(t *testing.T) {
 	t.Parallel()
 	const first = 50_000_001
 	const second = 60_000_001
@@ -211,7 +211,7 @@ func TestGenesisSearchBeginsAgainAfterARestore(t *testing.T) {
 	require.Zero(t, d.genesis.next)
 }
 
-func TestHeadStateIsNotAskedForOfferedKeysOnceThereIsAnAnchor(t *testing.T) {
+func TestOfferedKeysNeedNoHeadStateWithAnAnchor(t *testing.T) {
 	t.Parallel()
 	y := newYoungNetwork(newScene(t, chaintest.NewChain(t), 1, watchOnly))
 	y.offer(1)

@@ -111,7 +111,7 @@ func TestSearchAdoptsGenesisValidators(t *testing.T) {
 	}
 }
 
-func TestGenesisValidatorsAreAdoptedWhileTheSearchCannotRun(t *testing.T) {
+func TestGenesisValidatorsAreAdoptedWithoutASearch(t *testing.T) {
 	t.Parallel()
 	for name, obstacle := range map[string]func(*youngNetwork){
 		"no execution client": func(y *youngNetwork) { y.cfg.RPC = nil },
@@ -131,7 +131,7 @@ func TestGenesisValidatorsAreAdoptedWhileTheSearchCannotRun(t *testing.T) {
 	}
 }
 
-func TestGenesisValidatorsAreFoundFromAStartIndexWithoutAnExecutionClient(t *testing.T) {
+func TestGenesisValidatorsNeedNoExecutionClient(t *testing.T) {
 	t.Parallel()
 	y := newYoungNetwork(freshScene(t, chaintest.NewChain(t), 1, withoutFinality))
 	y.cfg.RPC = nil
@@ -142,7 +142,7 @@ func TestGenesisValidatorsAreFoundFromAStartIndexWithoutAnExecutionClient(t *tes
 }
 
 // An earlier version has finished the search without seeing genesis validators.
-func TestGenesisValidatorIsNeverPaidFor(t *testing.T) {
+func TestGenesisValidatorGetsNoDoubleDeposit(t *testing.T) {
 	t.Parallel()
 	y := newYoungNetwork(newScene(t, chaintest.NewChain(t), 1))
 	y.inGenesis(0, 1)

@@ -29,7 +29,7 @@ func (s *scene) hours(n int) {
 }
 
 // The limit survives leader changes, and the reason contains the time of the next deposit.
-func TestDailyLimit(t *testing.T) {
+func TestDailyLimitSurvivesLeaderChanges(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) {
 		cfg.MaxPerDay = 3
@@ -90,7 +90,7 @@ func TestReplacementsDoNotCountForTheDailyLimit(t *testing.T) {
 }
 
 // With deposits disabled nothing is generated or signed, but signed deposits are completed.
-func TestDepositsOff(t *testing.T) {
+func TestDepositsOffCompletesOnlySignedOnes(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.InFlight = 1 })
 	s.Ask("a", 2)

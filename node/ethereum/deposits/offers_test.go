@@ -182,7 +182,7 @@ func TestPoolIsCorrectedWhileItsDepositsAreSigned(t *testing.T) {
 	}
 }
 
-func TestOnlyAffordableKeysAreSigned(t *testing.T) {
+func TestDepositsAreSignedOnlyIfAffordable(t *testing.T) {
 	t.Parallel()
 	s := &scene{
 		Cluster: statetest.NewCluster(t),

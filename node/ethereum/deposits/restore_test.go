@@ -51,7 +51,7 @@ func (s *scene) release(pod string) {
 // The backup was created while a deposit was pending. Later a key was assigned to another pod,
 // further deposits were made, and one of them is pending. After the restore no key gets a second
 // deposit or a second pod.
-func TestRestoreOfABackup(t *testing.T) {
+func TestRestoreCausesNoDoubleDeposit(t *testing.T) {
 	t.Parallel()
 	s := freshScene(t, chaintest.NewChain(t), 1)
 	s.Propose(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: 1}))

@@ -67,7 +67,7 @@ func TestRestoreWithAStuckDeposit(t *testing.T) {
 }
 
 // The replacement of the lost history is included after a new one was logged.
-func TestStuckDepositReplacedInTheLostHistory(t *testing.T) {
+func TestStuckDepositReplacedAfterTheBackup(t *testing.T) {
 	t.Parallel()
 	s, d, leader, lost := stuckRestore(t, 3)
 	require.NoError(t, d.iterate(t.Context(), leader))

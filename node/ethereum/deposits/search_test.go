@@ -67,7 +67,7 @@ func (s *scene) requireOneEach() {
 }
 
 // Keys that another cluster used are quarantined, and requests get other keys.
-func TestSeedOfAnotherCluster(t *testing.T) {
+func TestSeedOfAnotherClusterCausesNoDoubleDeposit(t *testing.T) {
 	t.Parallel()
 	c := chaintest.NewChain(t)
 	first := freshScene(t, c, 1)
@@ -132,7 +132,7 @@ func TestSearchFindsRangesAtUsualStarts(t *testing.T) {
 	}
 }
 
-func TestSearchPlan(t *testing.T) {
+func TestSearchPlanIsBounded(t *testing.T) {
 	t.Parallel()
 	indexes := nextIndexes(searchPlan(nil, nil, 0, true), 0, searchPerIteration)
 	require.IsIncreasing(t, indexes)
@@ -281,7 +281,7 @@ func TestSearchIgnoresDepositsOfThisCluster(t *testing.T) {
 	leader := s.Begin()
 	s.runUntilStable(d, leader)
 	s.requirePaid(2)
-	// The state of a cluster that has not searched this chain:
+	// A search on another chain makes the cluster forget that it has searched this one.
 	forget := &fsmpb.AdoptKeys{Search: &fsmpb.SeedSearch{
 		ChainId: 5, GenesisHash: make([]byte, 32), Contract: make([]byte, 20), Done: true,
 	}}
@@ -315,7 +315,7 @@ func TestNextLeaderContinuesTheSearch(t *testing.T) {
 	s.requirePaid(1)
 }
 
-func TestSearchSkipsUnusedIndexesAndFollowsUnexplainedNonces(t *testing.T) {
+func TestSearchFollowsUnexplainedNonces(t *testing.T) {
 	t.Parallel()
 	const leap = fsm.IndexLeap
 	r := &fsmpb.Restore{

@@ -25,7 +25,7 @@ func (s *scene) spares(free, onTheirWay, planned int) {
 }
 
 // Spare keys are created in advance, and again when requests have used them.
-func TestSpareKeys(t *testing.T) {
+func TestSpareKeysAreReplenished(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) {
 		cfg.SpareKeys = 3

@@ -84,8 +84,7 @@ func TestEarlierStartBlockRepeatsTheSearch(t *testing.T) {
 	s.requireOneEach()
 }
 
-// No confirmation is necessary.
-func TestStartBlockBeforeTheFirstDeposit(t *testing.T) {
+func TestStartBlockBeforeAllDepositsNeedsNoConfirmation(t *testing.T) {
 	t.Parallel()
 	s := freshScene(t, chaintest.NewChain(t), 1)
 	s.mine()

@@ -48,7 +48,7 @@ func TestDepositsContinueWhenTheClientRecovers(t *testing.T) {
 	require.Empty(t, s.Status())
 }
 
-func TestWrongChain(t *testing.T) {
+func TestWrongChainGetsNoDeposit(t *testing.T) {
 	t.Parallel()
 	c := chaintest.NewChain(t, func(alloc types.GenesisAlloc) {
 		alloc[common.Address{0xaa}] = types.Account{Code: []byte{0x00}, Balance: new(big.Int)}
@@ -215,7 +215,7 @@ func TestContractWouldRevert(t *testing.T) {
 
 // The simulation succeeds, but the transaction reverts, which costs only gas. When that is
 // final, the deposit is planned again.
-func TestContractReverts(t *testing.T) {
+func TestRevertedDepositIsPlannedAgain(t *testing.T) {
 	t.Parallel()
 	// revert in blocks with an odd number: NUMBER 1 AND 0x0c... JUMPI STOP JUMPDEST REVERT
 	c := chaintest.NewChain(t, countThen("4360011660"+"0e"+"57"+"00"+"5b60006000fd"))
@@ -250,7 +250,7 @@ func TestContractReverts(t *testing.T) {
 	require.NoError(t, s.Machine.View().Check())
 }
 
-func TestNoSecondDepositAfterAMissingEvent(t *testing.T) {
+func TestMissingEventCausesNoDoubleDeposit(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t, countThen("00")), 1, func(cfg *Config) { cfg.InFlight = 1 })
 	s.Ask("a", 2)

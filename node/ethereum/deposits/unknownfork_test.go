@@ -52,7 +52,7 @@ func TestUnknownForkStopsDepositsOnceUntilTheyAreResumed(t *testing.T) {
 	require.NoError(t, s.Machine.View().Check())
 }
 
-func TestUnknownForkHoldsDepositsBackBelowItsFeatureLevel(t *testing.T) {
+func TestUnknownForkHoldsDepositsBelowItsLevel(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) {
 		cfg.CheckForks = func() beacon.ForkCheck {

@@ -13,7 +13,8 @@ import (
 )
 
 // Each story begins when pod a has worked for some epochs with the keys 0 to 3, and is followed by
-// two more epochs. The pictures are those of the pod and of key 0 from then on.
+// two more epochs. The fields pod and key are the expected cells of the pod and of key 0 from then
+// on.
 var stories = map[string]struct {
 	play     func(w *world)
 	pod, key string
@@ -175,7 +176,7 @@ func TestFullQueueLosesEpochsButMissesNone(t *testing.T) {
 }
 
 // The state of another cluster stands for a restored one, in which the ordinals are of other keys.
-func TestReplacedStateGivesNoKeyThePastOfAnother(t *testing.T) {
+func TestRestoreGivesNoKeyThePastOfAnother(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 4)
 	w.start("a", "a", 4)
@@ -186,7 +187,7 @@ func TestReplacedStateGivesNoKeyThePastOfAnother(t *testing.T) {
 	require.Equal(t, "..>", picture(w.key(0, w.epoch()-2)))
 }
 
-func TestNoHistoryPaintsAFalseCell(t *testing.T) {
+func TestCellsAreTrueInAnyHistory(t *testing.T) {
 	t.Parallel()
 	seen := make(map[State]int)
 	for seed := range uint64(20) {

@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/chaintest"
 )
 
-func TestClefGetsOneRequestForASignatureOnceItIsKnown(t *testing.T) {
+func TestClefGetsOneRequestPerSignature(t *testing.T) {
 	t.Parallel()
 	clef := rpc.NewServer()
 	require.NoError(t, clef.RegisterName("account", &chaintest.Signer{Answer: chaintest.Honest}))
@@ -34,7 +34,7 @@ func TestClefGetsOneRequestForASignatureOnceItIsKnown(t *testing.T) {
 	require.EqualValues(t, 1, requests.Load())
 }
 
-func TestClefIsAskedForTheTransactionsOwnChainIfItHasOne(t *testing.T) {
+func TestClefIsAskedForTheTransactionsChainID(t *testing.T) {
 	t.Parallel()
 	chainID := big.NewInt(chaintest.SimulatedChainID)
 	f := newFunding(t, chaintest.ServeSigner(t, &chaintest.Signer{Answer: chaintest.Honest}))

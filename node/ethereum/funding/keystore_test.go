@@ -69,7 +69,7 @@ func TestFundingErrors(t *testing.T) {
 	require.ErrorContains(t, err, "invalid keystore file")
 }
 
-func TestKeyInHexadecimalIsRefusedWithAWayOn(t *testing.T) {
+func TestHexKeyIsRefusedWithARemedy(t *testing.T) {
 	t.Parallel()
 	secret := strings.Repeat("5c", 32)
 	_, passwordFile, _ := writeKeystore(t, "pass")

@@ -93,8 +93,9 @@ func afterRandomBlocks(t *testing.T, test func(w *proposers)) {
 	}
 }
 
-// A pod that goes last gets no block that could clear it, so its mark must end without one.
-func TestOnlyRepeatedLossesOutlastAnHour(t *testing.T) {
+// A pod that goes last gets no block with which it could prove itself, so its penalty must expire
+// without one.
+func TestLostBlocksOutlastAnHourOnlyIfRepeated(t *testing.T) {
 	t.Parallel()
 	afterRandomBlocks(t, func(w *proposers) {
 		w.runAnHour()
@@ -132,7 +133,7 @@ func TestLeavingPodWaitsOnlyIfItsTwinsAreWorse(t *testing.T) {
 	})
 }
 
-func TestLossesAreInARowHoweverFarApart(t *testing.T) {
+func TestLostBlocksCountAsConsecutiveAtAnyDistance(t *testing.T) {
 	t.Parallel()
 	w := newProposers(t, 2)
 	fast := w.pods[0]

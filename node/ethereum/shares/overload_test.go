@@ -9,7 +9,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// seemLarge gives the present tables the pause of a pool with 100,000 keys.
+// seemLarge makes the present share tables be reused for as long as those of a pool with 100,000
+// keys.
 func (w *world) seemLarge() *tables {
 	w.shares.currentTables()
 	t := w.shares.tables.Load()
@@ -18,7 +19,7 @@ func (w *world) seemLarge() *tables {
 	return t
 }
 
-func TestPodsThatJoinTogetherCauseOneDivision(t *testing.T) {
+func TestSimultaneousJoinsCauseOneRebalancing(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)
 	before := w.seemLarge()
@@ -38,7 +39,7 @@ func TestPodsThatJoinTogetherCauseOneDivision(t *testing.T) {
 	w.requireSteady(2)
 }
 
-func TestEndlessJoinsDoNotPreventADivision(t *testing.T) {
+func TestEndlessJoinsDoNotPreventRebalancing(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)
 	before := w.seemLarge()
@@ -49,7 +50,7 @@ func TestEndlessJoinsDoNotPreventADivision(t *testing.T) {
 	require.NotSame(t, before, w.shares.tables.Load())
 }
 
-func TestLeavingPodIsNotCoveredByAnOutdatedDivision(t *testing.T) {
+func TestLeavingPodIsNotCoveredByOutdatedShares(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
 	w.seemLarge()

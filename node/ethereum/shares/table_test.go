@@ -147,7 +147,7 @@ func TestExtraCopiesAndGroups(t *testing.T) {
 }
 
 // Members of different versions must compute the same shares.
-func TestSharesAreAsEver(t *testing.T) {
+func TestSharesMatchTheReleasedAlgorithm(t *testing.T) {
 	t.Parallel()
 	keys := testKeys(12)
 	table := assignKeys(keys, testPods(5, 3, 6), 2, nil)

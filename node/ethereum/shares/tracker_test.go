@@ -150,7 +150,7 @@ func TestLeavingPodWaitsForOneThatProposes(t *testing.T) {
 	require.True(t, w.pods[0].share.Covered)
 }
 
-func TestNoPodFailsWhileNoPodWorks(t *testing.T) {
+func TestPodsAreNotFailedIfNoneWorks(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
 	for _, c := range w.pods {
@@ -244,7 +244,7 @@ func TestKeyThatIsBeingRemovedCoversNothing(t *testing.T) {
 	require.Zero(t, w.missed)
 }
 
-func TestFailedPodProposesUntilTheNextPodKnowsItsProposals(t *testing.T) {
+func TestFailedPodProposesUntilItsSuccessorCan(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
 	failed := w.pods[0]
@@ -317,7 +317,7 @@ func TestExtraCopiesRespectTheLimit(t *testing.T) {
 	require.Equal(t, 8, w.coverage().Unserved)
 }
 
-func TestNewLeaderBelievesAPodOnlyUpToItsLimit(t *testing.T) {
+func TestNewLeaderTrustsAPodOnlyUpToItsLimit(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
 	liar := w.join()
@@ -373,7 +373,7 @@ func TestPodOfARemovedNamespaceIsRemoved(t *testing.T) {
 	require.ErrorIs(t, w.check(w.pods[0], w.pods[0].anyKey(), OtherMessage), fsm.Refused(fsm.NotHolder))
 }
 
-func TestOnlyAPodsOwnConflictIsAContradiction(t *testing.T) {
+func TestConflictingRequestCountsOnlyForItsPod(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)
 	w.runSeconds(secondsPerSlot)
@@ -399,7 +399,7 @@ func TestPauseKeepsAPodsSignedBlocks(t *testing.T) {
 	require.Len(t, w.shares.SignedBlocks(), 1)
 }
 
-func TestOldAttestationIsNoWork(t *testing.T) {
+func TestOldAttestationDoesNotProveThatAPodWorks(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
 	w.answer(&Request{
@@ -456,7 +456,7 @@ func TestFormerLeaderChangesNoPod(t *testing.T) {
 	require.ErrorIs(t, err, fsm.Refused(fsm.StaleSession))
 }
 
-func TestOneShareForAName(t *testing.T) {
+func TestSharedPoolHasOneSharePerPodName(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
 	twin := &Report{Pool: "p", State: Up, Pod: &fsmpb.Pod{Namespace: "ns", Name: "pod-0", Uid: "other"}}

@@ -15,7 +15,7 @@ import (
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
-func TestQuestionsShareARoundThatBeginsAfterThem(t *testing.T) {
+func TestAccessChecksShareALaterRound(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		var sent atomic.Int64

@@ -17,7 +17,7 @@ import (
 )
 
 // Pods that differ in any part are checked one by one, even if two clusters use the same UID.
-func TestEveryPodIsCheckedByItself(t *testing.T) {
+func TestBatchChecksEachPodSeparately(t *testing.T) {
 	t.Parallel()
 	list := newBatch()
 	pods := []*fsmpb.Pod{
@@ -43,7 +43,7 @@ func keyNumber(i int) (pubkey validator.PublicKey) {
 }
 
 // Each key gets its own answer, whatever it shares a command with, and commands stay small.
-func TestWaitingQuestionsShareCommands(t *testing.T) {
+func TestWaitingRequestsShareCommands(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		var mu sync.Mutex

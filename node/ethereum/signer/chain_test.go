@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 )
 
-func TestMessagesOfOtherChainsAndFarEpochs(t *testing.T) {
+func TestMessagesOfOtherChainsOrFarEpochsAreRefused(t *testing.T) {
 	t.Parallel()
 	c := Chain{
 		GenesisTime:           time.Unix(1000, 0),

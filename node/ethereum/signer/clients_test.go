@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
-func TestWhatIsNotedOfAClient(t *testing.T) {
+func TestClientProblemsAreNoted(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
 	type findings = shares.ClientFindings
@@ -58,7 +58,7 @@ func TestWhatIsNotedOfAClient(t *testing.T) {
 	}
 }
 
-func TestManyNotesHideNoPool(t *testing.T) {
+func TestManyClientNotesHideNoPool(t *testing.T) {
 	t.Parallel()
 	notes := []ClientNote{{UID: "last", Pool: "small", NeedsBuilders: true}}
 	for i := range 1000 {
@@ -83,7 +83,7 @@ func TestUpdatedClientsHideNoOutdatedOne(t *testing.T) {
 	require.Contains(t, kept, outdated)
 }
 
-func TestRefusedSettingOfADroppedPodIsNotedWhileItReports(t *testing.T) {
+func TestRefusedSettingOfADroppedPodIsNoted(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
 	view := fsm.New().View()

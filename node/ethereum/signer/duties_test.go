@@ -61,7 +61,7 @@ func TestRefusalsOfManyPodsAreCountedTogether(t *testing.T) {
 	require.Equal(t, maxRefusals+1, testutil.CollectAndCount(d.byPod))
 }
 
-func TestWrongRecipientIsCorrectedOnceEveryRefusedKeyNamesTheRightOne(t *testing.T) {
+func TestWrongFeeRecipientClearsOnceAllKeysAreRight(t *testing.T) {
 	t.Parallel()
 	d := dutyStats{byPod: newMetrics().byPod}
 	now := time.Now()

@@ -191,7 +191,7 @@ func TestOnlyTheFirstRefusalForAnOwnKeyReachesTheLog(t *testing.T) {
 	}
 }
 
-func TestCredentialWithoutPlacesDelaysOnlyItself(t *testing.T) {
+func TestCredentialAtItsLimitDelaysOnlyItself(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	flood := requester("flood", "1")
@@ -219,7 +219,7 @@ func (c cluster) report(by Requester, state string, mustNotJoin bool) error {
 	return err
 }
 
-func TestOneNameJoinsOnce(t *testing.T) {
+func TestSharedPoolHasOnePodPerName(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	var joining sync.WaitGroup

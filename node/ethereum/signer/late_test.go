@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 )
 
-func TestLateRequestIsRefusedButNotCalledSlashable(t *testing.T) {
+func TestLateVoteIsRefusedButIsNoDoubleVote(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	by := requester("pod", "1")
@@ -33,7 +33,7 @@ func TestLateRequestIsRefusedButNotCalledSlashable(t *testing.T) {
 	require.Equal(t, "slashable", ReasonOf(propose(nextEpoch.Slot, 2)))
 }
 
-func TestNoVoteThatConflictsWithTheLastOneIsLate(t *testing.T) {
+func TestDoubleVoteOrSurroundVoteIsNeverCalledLate(t *testing.T) {
 	t.Parallel()
 	last := &fsmpb.SigningHistory{Attestation: &fsmpb.SignedAttestation{Source: 3, Target: 6}}
 	for target := range uint64(9) {

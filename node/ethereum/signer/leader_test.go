@@ -13,7 +13,7 @@ import (
 )
 
 // Followers of older versions do not hear of restores, and sign what the leader allows.
-func TestNodeThatMissedRestoreAllowsOthersNothing(t *testing.T) {
+func TestNodeThatMissedARestoreAllowsNoSignature(t *testing.T) {
 	t.Parallel()
 	n := nodetest.Open(t, node.Config{})
 	require.NoError(t, n.RecordRestore("n2", 1))

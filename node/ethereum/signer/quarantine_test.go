@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 )
 
-func TestOnlyAPodOfTheKeysPoolLearnsOfItsQuarantine(t *testing.T) {
+func TestQuarantineIsRevealedOnlyToThePoolsPods(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	by := requester("client", "1")

@@ -15,7 +15,7 @@ func messageFor(kind message.Type, slot uint64) *message.Message {
 	return &message.Message{Type: kind, Slot: slot, Root: sha256.Sum256(fmt.Append(nil, kind, slot))}
 }
 
-func TestRepeatsKeepTwoSelectionProofsAndARegistration(t *testing.T) {
+func TestSignatureCacheKeepsProofsAndARegistration(t *testing.T) {
 	t.Parallel()
 	r := newSignatureCache(Chain{SlotsPerEpoch: 32})
 	cases := []struct {
@@ -47,7 +47,7 @@ func TestRepeatsKeepTwoSelectionProofsAndARegistration(t *testing.T) {
 	}
 }
 
-func TestARepeatedSelectionProofIsCheckedButNeedsNoProcessor(t *testing.T) {
+func TestCachedSelectionProofIsStillChecked(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	by := requester("holder", "1")

@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-func TestCheck(t *testing.T) {
+func TestStakeChangesAreCheckedAgainstChainRules(t *testing.T) {
 	t.Parallel()
 	const (
 		eth         = validator.GweiPerETH

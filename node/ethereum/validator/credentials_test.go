@@ -11,7 +11,7 @@ import (
 
 var testAddress = [20]byte(unhex("00000000219ab540356cbb839cbe05303d7705fa"))
 
-func TestCredentials(t *testing.T) {
+func TestWithdrawalCredentialsAreDerived(t *testing.T) {
 	t.Parallel()
 	key, err := ParsePublicKey(vectorPublic)
 	require.NoError(t, err)
@@ -69,7 +69,7 @@ func FuzzParseCredentials(f *testing.F) {
 	})
 }
 
-func TestAddresses(t *testing.T) {
+func TestAddressesFollowEIP55(t *testing.T) {
 	t.Parallel()
 	// The vectors of EIP-55 and the deposit contract's address as its authors print it.
 	for _, text := range []string{

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestAmounts(t *testing.T) {
+func TestDepositAmountsAreBounded(t *testing.T) {
 	t.Parallel()
 	bls := Credentials{}
 	address := AddressCredentials(testAddress)

@@ -49,7 +49,7 @@ func goldenDeposits(t *testing.T, network Network) []DepositData {
 }
 
 // The content of the golden file is verified with the second implementation.
-func TestGoldenDepositFileBySecondOpinion(t *testing.T) {
+func TestGoldenDepositFileMatchesSecondImplementation(t *testing.T) {
 	t.Parallel()
 	golden, err := os.ReadFile("testdata/deposit_data.json")
 	require.NoError(t, err)

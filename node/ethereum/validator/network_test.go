@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestNetworks(t *testing.T) {
+func TestPublicNetworksHaveTheirParameters(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]struct {
 		chainID     uint64

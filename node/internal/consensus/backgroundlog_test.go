@@ -81,7 +81,8 @@ func TestNothingIsCommittedBeforeLeaderHasWritten(t *testing.T) {
 	})
 }
 
-// It would acknowledge the entry to its successor without having it.
+// Otherwise the former leader could acknowledge an entry to its successor before it has that entry
+// on disk.
 func TestFormerLeaderKeepsItsTermUntilItHasWritten(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -35,7 +35,7 @@ func newStarvedCluster(t *testing.T) (c *testCluster, end func()) {
 	return c, starve(t, c.members[0].Raft, c.members[1].Raft, c.members[2].Raft)
 }
 
-func TestPatienceGrowsWithLateSuccessorsAndRelaxes(t *testing.T) {
+func TestTimeoutsGrowAfterLateElectionsAndRelax(t *testing.T) {
 	t.Parallel()
 	terms := slowTerms{heartbeatTimeout: time.Second, patience: 1}
 	for _, step := range []struct {
@@ -62,7 +62,7 @@ func TestPatienceGrowsWithLateSuccessorsAndRelaxes(t *testing.T) {
 	}
 }
 
-func TestOnlyRepeatedStallsAreStarvation(t *testing.T) {
+func TestStarvationNeedsRepeatedStalls(t *testing.T) {
 	t.Parallel()
 	const interval = 50 * time.Millisecond
 	n := &Raft{}
@@ -146,7 +146,7 @@ func TestExtendedLeaseConfirmsNothingAndEnds(t *testing.T) {
 	})
 }
 
-func TestPatientFollowersReplaceCrashedLeaderAtOnce(t *testing.T) {
+func TestCrashedLeaderIsReplacedDespiteLongTimeouts(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c, _ := newStarvedCluster(t)

@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
-func TestDiskIsStalledByOneLongOperationOrTwoSlowOnesInARow(t *testing.T) {
+func TestDiskStallNeedsOneLongOrTwoSlowOperations(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		w := &diskWaits{heartbeatTimeout: 500 * ms, processor: &processorWaits{}}

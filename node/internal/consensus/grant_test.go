@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
-func TestWhomAVoterPrefers(t *testing.T) {
+func TestVoterPrefersTheBetterCandidate(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c, _ := stableLeader(t)
@@ -44,7 +44,7 @@ func TestWhomAVoterPrefers(t *testing.T) {
 	})
 }
 
-func TestLibraryGrantsNoPreVoteDuringAnElectionOrWithoutADisk(t *testing.T) {
+func TestPreVoteIsDeniedDuringAnElectionOrDiskStall(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c, _ := stableLeader(t)
@@ -113,7 +113,8 @@ func TestOwnPauseDoesNotCountAgainstTheLeader(t *testing.T) {
 		var w processorWaits
 		w.tick(50*ms, 0)
 		for _, counted := range []time.Duration{50 * ms, 50 * ms, 250 * ms} {
-			// The third is that of a starved process.
+			// The third pause counts for longer, because the process is by then taken to be
+			// starved.
 			before := w.now()
 			<-time.After(time.Minute)
 			require.Equal(t, counted, w.now()-before)

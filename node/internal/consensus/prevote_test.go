@@ -13,7 +13,7 @@ import (
 // Two members stand in the same term, and the winner ends just after its election. The loser gets
 // the third member's pre-vote just before that member receives the winner's entry. So only the
 // third member can be elected, and it needs the loser's support.
-func TestLoserThatCannotStandAgainSupportsAnother(t *testing.T) {
+func TestLosingCandidateSupportsAnother(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c, third := stableLeader(t)

@@ -18,7 +18,7 @@ func (m *member) readIndex(t *testing.T, servers []raft.Server) *ReadIndex {
 	return r
 }
 
-func TestOnlyVotersConfirmReads(t *testing.T) {
+func TestReadQuorumCountsOnlyVoters(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c, leader := stableLeader(t)

@@ -63,7 +63,7 @@ func TestMessagesOfReleasedMembersAreAnswered(t *testing.T) {
 	})
 }
 
-func TestReleasedMembersAreAskedInTheirOwnWay(t *testing.T) {
+func TestReleasedMembersGetTheirOwnProtocol(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)

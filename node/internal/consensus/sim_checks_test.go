@@ -9,8 +9,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
-// checkPhase knows no faults. It knows which conditions are healthy, and sees who got decisions and
-// who led.
+// checkPhase does not know which faults were injected. It knows which conditions are healthy, which
+// members got decisions, and which one led.
 
 const (
 	// healthySync is the manual's limit.
@@ -58,9 +58,9 @@ func (p *phase) checkReplacements() error {
 	return nil
 }
 
-// checkTerms checks that even a fault that no election can cure causes only a few. A sealed leader
-// keeps transferring leadership, and may get it back. These terms are its own decision. A large
-// entry that a path loses is a new fault each time.
+// checkTerms checks that a fault causes only a few elections, even if no election can cure it. It
+// allows more for a sealed leader, which keeps transferring leadership and may get it back. It also
+// allows more for each large entry that a path loses.
 func (p *phase) checkTerms() error {
 	if p.newTerms() > fewTerms+2*(p.transfers.Load()+p.largeEntriesAtRisk()) {
 		return fmt.Errorf("%d new terms", p.newTerms())

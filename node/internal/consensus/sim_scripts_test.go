@@ -329,7 +329,8 @@ func TestElectionScripts(t *testing.T) {
 	}
 }
 
-// Two followers lack the last entries, and keep granting each other pre-votes that are too few.
+// Two followers lack the last entries. They keep granting each other pre-votes, which never reach a
+// majority.
 func TestElectionNeedsSealedNodeWithNewestLog(t *testing.T) {
 	t.Parallel()
 	play(t, history{size: 5, want: servedAtLast, steps: []step{

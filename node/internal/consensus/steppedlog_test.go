@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestOnlySmallDeletionsOfOldEntriesWait(t *testing.T) {
+func TestLogTruncationWaitsOnlyIfSmallAndOld(t *testing.T) {
 	t.Parallel()
 	log := steppedLog{LogStore: raft.NewInmemStore(), trailing: 40}
 	for index := range uint64(100) {

@@ -35,7 +35,7 @@ func names(t *testing.T, folder string) []string {
 	return slices.Sorted(maps.Keys(set))
 }
 
-func TestIDIsMintedOnce(t *testing.T) {
+func TestNodeIDIsCreatedOnce(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "deep", "data")
 	f, err := Open(path, "n1")
@@ -60,7 +60,7 @@ func TestIDIsMintedOnce(t *testing.T) {
 	require.NoError(t, other.Close())
 }
 
-func TestForeignFolders(t *testing.T) {
+func TestForeignFoldersAreRefused(t *testing.T) {
 	t.Parallel()
 	for name, files := range map[string]map[string]string{
 		"something else":         {"photo.jpg": "x"},
@@ -85,7 +85,7 @@ func TestForeignFolders(t *testing.T) {
 	}
 }
 
-func TestFoldersThatMayBeUsed(t *testing.T) {
+func TestUsableFoldersAreAccepted(t *testing.T) {
 	t.Parallel()
 	for name, files := range map[string][]string{
 		"new":            nil,
@@ -106,7 +106,7 @@ func TestFoldersThatMayBeUsed(t *testing.T) {
 }
 
 // Concurrent starts with one folder create one ID.
-func TestOneIDForManyStarts(t *testing.T) {
+func TestConcurrentStartsCreateOneID(t *testing.T) {
 	t.Parallel()
 	path := t.TempDir()
 	var ids sync.Map
@@ -135,7 +135,7 @@ func TestOneIDForManyStarts(t *testing.T) {
 	require.Equal(t, 1, n)
 }
 
-func TestFolderThatCanNotBe(t *testing.T) {
+func TestUncreatableFolderIsReported(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "file")
 	put(t, filepath.Dir(path), "file", "")

@@ -102,7 +102,7 @@ func TestClockIsNotTrustedBeforeAMajorityIsRead(t *testing.T) {
 	})
 }
 
-func TestClockOfAMemberWithoutThePathIsRead(t *testing.T) {
+func TestClockOfAnOlderMemberIsRead(t *testing.T) {
 	t.Parallel()
 	older := httptest.NewServer(http.NotFoundHandler())
 	defer older.Close()

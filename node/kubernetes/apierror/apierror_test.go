@@ -20,7 +20,7 @@ import (
 	"github.com/keysteward/keysteward/node/pki/pkitest"
 )
 
-func TestExplain(t *testing.T) {
+func TestAPIErrorsAreExplained(t *testing.T) {
 	t.Parallel()
 	dial := func(port int, err error) error {
 		return &url.Error{Op: "Post", URL: "https://10.0.0.1:6443/x", Err: &net.OpError{

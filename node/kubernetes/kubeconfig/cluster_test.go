@@ -41,7 +41,7 @@ func TestCanonicalKeepsOnlyTheCurrentContext(t *testing.T) {
 	require.Equal(t, text, string(cluster.Canonical()), "the caller clears a copy")
 }
 
-func TestPublicDropsWhatStandsBetweenCertificates(t *testing.T) {
+func TestPublicDropsTextBetweenCertificates(t *testing.T) {
 	t.Parallel()
 	headed := strings.Replace(string(authority().certificate), "\n", "\nKey: "+token+"\n\n", 1)
 	ca := "chatter\n" + headed + "more " + token + "\n" + string(bob().certificate)
@@ -49,14 +49,14 @@ func TestPublicDropsWhatStandsBetweenCertificates(t *testing.T) {
 	require.Equal(t, string(authority().certificate)+string(bob().certificate), string(cluster.CA))
 }
 
-func TestNotAfter(t *testing.T) {
+func TestKubeconfigExpiry(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, notAfter, parse(t, good().String()).NotAfter())
 	require.Zero(t, parse(t, withUser("token: "+token+"\n")).NotAfter())
 	require.Zero(t, kubeconfig.Cluster{}.NotAfter())
 }
 
-func TestConfigOwesNothingToTheEnvironment(t *testing.T) {
+func TestConfigIgnoresTheEnvironment(t *testing.T) {
 	for _, name := range []string{"HTTPS_PROXY", "https_proxy", "ALL_PROXY"} {
 		t.Setenv(name, "http://127.0.0.1:1")
 	}
@@ -90,7 +90,7 @@ func TestConfigOwesNothingToTheEnvironment(t *testing.T) {
 }
 
 // An expired certificate can be registered: the controller reports it when it is used.
-func TestExpiredIsAccepted(t *testing.T) {
+func TestExpiredKubeconfigIsAccepted(t *testing.T) {
 	t.Parallel()
 	require.True(t, parse(t, good().String()).NotAfter().Before(time.Now()))
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
-func TestParseAccepts(t *testing.T) {
+func TestValidKubeconfigsAreAccepted(t *testing.T) {
 	t.Parallel()
 	asJSON, err := yaml.YAMLToJSON([]byte(good().String()))
 	require.NoError(t, err)
@@ -68,7 +68,7 @@ func TestParseAccepts(t *testing.T) {
 }
 
 // Small texts that could take a parser long are processed quickly.
-func TestParseEndsSoon(t *testing.T) {
+func TestParseTimeIsBounded(t *testing.T) {
 	t.Parallel()
 	const n = 100 << 10
 	var bomb strings.Builder
@@ -101,7 +101,7 @@ func TestParseEndsSoon(t *testing.T) {
 	}
 }
 
-func TestParseRefuses(t *testing.T) {
+func TestUnsafeOrInvalidKubeconfigsAreRefused(t *testing.T) {
 	t.Parallel()
 	head := func(h string) string { c := good(); c.head = h; return c.String() }
 	context := func(x string) string { c := good(); c.context = x; return c.String() }

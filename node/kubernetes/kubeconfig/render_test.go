@@ -30,7 +30,7 @@ func load(t *testing.T, text []byte) *clientcmdapi.Config {
 	return config
 }
 
-func TestRenderOne(t *testing.T) {
+func TestRenderOneCluster(t *testing.T) {
 	t.Parallel()
 	text, err := kubeconfig.Render("alice", "team-a", []kubeconfig.Entry{entry("east", alice())})
 	require.NoError(t, err)
@@ -51,7 +51,7 @@ func TestRenderOne(t *testing.T) {
 	require.Equal(t, "https://east:6443", usable.Host)
 }
 
-func TestRenderSeveral(t *testing.T) {
+func TestRenderSeveralClusters(t *testing.T) {
 	t.Parallel()
 	entries := []kubeconfig.Entry{entry("west", bob()), entry("east", alice())}
 	text, err := kubeconfig.Render("a@b", "team-a", entries)
@@ -83,7 +83,7 @@ func TestRenderAwkwardNames(t *testing.T) {
 	}
 }
 
-func TestRenderRefuses(t *testing.T) {
+func TestRenderRejectsInvalidEntries(t *testing.T) {
 	t.Parallel()
 	change := func(do func(*kubeconfig.Entry)) []kubeconfig.Entry {
 		e := entry("east", alice())

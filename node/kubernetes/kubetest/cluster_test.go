@@ -25,7 +25,7 @@ import (
 // soon bounds the delay of a controller on a busy machine.
 const soon = time.Minute
 
-func TestSigner(t *testing.T) {
+func TestCSRSignerStopsAndRestarts(t *testing.T) {
 	t.Parallel()
 	clusters := StartMany(t, 2, WithSigner())
 	c := clusters[0]

@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestEndedBy checks the table in docs/runbook.md.
-func TestEndedBy(t *testing.T) {
+// TestProofTableMatchesTheManual checks the table in docs/runbook.md.
+func TestProofTableMatchesTheManual(t *testing.T) {
 	t.Parallel()
 	const (
 		taint    = "the taint node.kubernetes.io/out-of-service on Kubernetes node node-1, after it is switched off"

@@ -52,7 +52,7 @@ func tolerant(p *core.Pod) {
 	p.Spec.Tolerations = append(p.Spec.Tolerations, core.Toleration{Operator: core.TolerationOpExists})
 }
 
-func TestDecide(t *testing.T) {
+func TestProofOfTerminationIsDecided(t *testing.T) {
 	t.Parallel()
 	silent := NodeStatus{Name: nodeName, Known: true}
 	cases := []struct {
@@ -214,7 +214,6 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// TestEvidenceOfOtherPodsProvesNothing gives evidence about other pods.
 func TestEvidenceOfOtherPodsProvesNothing(t *testing.T) {
 	t.Parallel()
 	for _, presence := range []Presence{Unknown, Present, Deleted, Gone, Replaced} {

@@ -21,9 +21,9 @@ func realPod(t *testing.T, name string) *core.Pod {
 	return pod
 }
 
-// TestRealPods decides about pods of a real Kubernetes cluster; testdata/README.md says what
-// happened to each.
-func TestRealPods(t *testing.T) {
+// TestProofOfRecordedRealPods decides about pods of a real Kubernetes cluster; testdata/README.md
+// says what happened to each.
+func TestProofOfRecordedRealPods(t *testing.T) {
 	t.Parallel()
 	present := func(code string, kind Kind) [2]any { return [2]any{kind, code} }
 	want := map[string][2]any{

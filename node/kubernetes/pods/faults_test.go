@@ -93,7 +93,6 @@ func (c *cuttable) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// TestStoppedAPIServer stops the API server.
 func TestStoppedAPIServer(t *testing.T) {
 	t.Parallel()
 	cluster := kubetest.Start(t)
@@ -123,9 +122,9 @@ func TestStoppedAPIServer(t *testing.T) {
 	s.awaitProof(pod, terminated)
 }
 
-// TestInterruptedWatch interrupts the watch while pods terminate: what it still reports afterwards
-// is proof, what it misses is not.
-func TestInterruptedWatch(t *testing.T) {
+// TestInterruptedWatchProvesOnlyWhatItSaw interrupts the watch while pods terminate: what it still
+// reports afterwards is proof, what it misses is not.
+func TestInterruptedWatchProvesOnlyWhatItSaw(t *testing.T) {
 	t.Parallel()
 	cluster := kubetest.Start(t)
 	s := &scene{state: newState(t, 60), kube: newKube(t, cluster), t: t}

@@ -53,7 +53,6 @@ func realisticPod(i int) *core.Pod {
 	return pod
 }
 
-// TestMemoryPerPod measures the memory per watched pod.
 func TestMemoryPerPod(t *testing.T) { //nolint:paralleltest // it measures the heap
 	const pods = 5000
 	w := unconnected(t, newState(t, 1), nil)
@@ -81,7 +80,6 @@ func live() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// TestRememberedPodsAreLimited limits the number of remembered pods.
 func TestRememberedPodsAreLimited(t *testing.T) {
 	t.Parallel()
 	s := newState(t, 2)

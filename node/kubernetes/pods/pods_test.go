@@ -22,9 +22,9 @@ const (
 	outOfService = fsmpb.Proof_KIND_OUT_OF_SERVICE
 )
 
-// TestPods creates and terminates pods in a real Kubernetes cluster, where the test acts as
-// kubelet.
-func TestPods(t *testing.T) {
+// TestPodTerminationOnRealKubernetes creates and terminates pods in a real Kubernetes cluster,
+// where the test acts as kubelet.
+func TestPodTerminationOnRealKubernetes(t *testing.T) {
 	t.Parallel()
 	cluster := kubetest.Start(t)
 	state := newState(t, 4*len(ways))

@@ -120,8 +120,9 @@ func (*fakeWatch) Stop() {}
 // ResultChan implements watch.Interface.
 func (w *fakeWatch) ResultChan() <-chan watch.Event { return w.events }
 
-// TestWatchFilter hides connection errors from the reader, and delays an early end of the watch.
-func TestWatchFilter(t *testing.T) {
+// TestWatchHidesConnectionErrors hides connection errors from the reader, and delays an early end
+// of the watch.
+func TestWatchHidesConnectionErrors(t *testing.T) {
 	t.Parallel()
 	broken := apierrors.NewClientErrorReporter(500, "watch", "ClientWatchDecoding").AsObject(http.ErrServerClosed)
 	expired := apierrors.NewResourceExpired("old")
@@ -172,7 +173,7 @@ func TestWatchFilter(t *testing.T) {
 	})
 }
 
-func TestExplain(t *testing.T) {
+func TestWatchErrorsAreExplained(t *testing.T) {
 	t.Parallel()
 	pods := schema.GroupResource{Resource: "pods"}
 	for _, c := range []struct {

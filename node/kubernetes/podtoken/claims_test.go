@@ -26,7 +26,7 @@ func claimsOf(audience string, expires int64) string {
 		audience, expires)
 }
 
-func TestCheckClaims(t *testing.T) {
+func TestInvalidClaimsAreRejected(t *testing.T) {
 	t.Parallel()
 	later := noon.Unix() + 600
 	good := jwt(claimsOf(`["keysteward"]`, later))

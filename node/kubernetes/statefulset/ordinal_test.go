@@ -8,7 +8,7 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-func TestOrdinal(t *testing.T) {
+func TestOrdinalComesFromThePodName(t *testing.T) {
 	t.Parallel()
 	w, err := New(Config{Kubernetes: &rest.Config{Host: "https://127.0.0.1:1"}, Namespace: "default", Name: "ks"})
 	require.NoError(t, err)

@@ -22,7 +22,7 @@ func TestExportedValidatorStaysWhenItsPoolExits(t *testing.T) {
 	require.True(t, staysWhenPoolExits(retiredAndAdopted("0xaa", "exported")))
 }
 
-func TestWarningOfAnExitNamesOnlyRetiredKeysAndKeepsThePassword(t *testing.T) {
+func TestExitWarningNamesOnlyRetiredKeys(t *testing.T) {
 	t.Parallel()
 	var warnings strings.Builder
 	run := &exitRun{exitFlags: &exitFlags{out: "exits", passwordFile: "pw"}, cmd: &cobra.Command{}}
@@ -36,7 +36,7 @@ func TestWarningOfAnExitNamesOnlyRetiredKeysAndKeepsThePassword(t *testing.T) {
 	require.NotRegexp(t, "0xbb|0xcc", warnings.String())
 }
 
-func TestInitPromisesNoSearchForDepositsWithoutAnExecutionClient(t *testing.T) {
+func TestInitPromisesNoSearchWithoutAnExecutionClient(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, SearchNote, searchNoteFor(wire.SeedStatus{}))
 	note := searchNoteFor(wire.SeedStatus{DepositsUnseen: true})

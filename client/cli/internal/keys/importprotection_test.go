@@ -36,7 +36,7 @@ func checkChainWith(t *testing.T, status int, body string) error {
 	return r.checkChain(t.Context())
 }
 
-func TestCheckOfTheChainNamesItsRequestOnlyIfTheServerFails(t *testing.T) {
+func TestChainCheckNamesItsRequestOnlyOnServerErrors(t *testing.T) {
 	t.Parallel()
 	err := checkChainWith(t, http.StatusBadRequest,
 		`{"type":"invalid-field","status":400,"detail":"another chain","requestId":"r"}`)
@@ -47,7 +47,7 @@ func TestCheckOfTheChainNamesItsRequestOnlyIfTheServerFails(t *testing.T) {
 	require.ErrorContains(t, err, "history.json: import slashing protection")
 }
 
-func TestGatewaysErrorDuringTheCheckOfTheChainStaysAnOutage(t *testing.T) {
+func TestChainCheckTreatsAGatewayErrorAsAnOutage(t *testing.T) {
 	t.Parallel()
 	require.ErrorIs(t, checkChainWith(t, http.StatusForbidden, "blocked"), client.ErrUnavailable)
 }

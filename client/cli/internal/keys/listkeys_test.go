@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
 
-func TestExitedKeyWithBLSCredentialsShowsThatItsStakeWaits(t *testing.T) {
+func TestExitedKeyWithBLSCredentialsShowsItsStake(t *testing.T) {
 	t.Parallel()
 	for credentials, waits := range map[string]bool{"0x00ab": true, "0x01ab": false, "": false} {
 		var out strings.Builder

@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 )
 
-func TestServerThatRejectsTheMethodIsTooOldToStoreHistories(t *testing.T) {
+func TestOldServerCannotStoreSigningHistories(t *testing.T) {
 	t.Parallel()
 	rejected := &client.Problem{Type: "method-not-allowed", Status: http.StatusMethodNotAllowed}
 	require.True(t, storesNoHistory(rejected))

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestInETH(t *testing.T) {
+func TestAmountsArePrintedInETH(t *testing.T) {
 	t.Parallel()
 	for wei, want := range map[string]string{
 		"0": "0", "1": "0.000000000000000001", "32000000000000000000": "32", "1500000000000000000": "1.5",

@@ -97,7 +97,7 @@ func TestFailedSignInOpensNoFurtherBrowser(t *testing.T) {
 	})
 }
 
-func TestOnlyTheSameRequestSharesAFailure(t *testing.T) {
+func TestSignInFailureIsSharedOnlyByEqualRequests(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		s := savedAs(t, contexts.Context{Name: "work", Servers: []string{"https://a"}, SSO: true})

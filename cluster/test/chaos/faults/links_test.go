@@ -86,7 +86,7 @@ func send(t *testing.T, c net.Conn, text string) {
 	require.NoError(t, err)
 }
 
-func TestLinksCarry(t *testing.T) {
+func TestLinksCarryData(t *testing.T) {
 	t.Parallel()
 	links := newLinkedMembers(t, 2)
 	c := links.call(t, memberHost(0), 1)
@@ -110,7 +110,7 @@ func TestLinksRefuseStrangers(t *testing.T) {
 
 // An isolated member neither sends nor receives, in existing and new connections. Other members are
 // not affected. Delayed data arrives after healing.
-func TestLinksCut(t *testing.T) {
+func TestLinksIsolateAMember(t *testing.T) {
 	t.Parallel()
 	const (
 		leader = 0
@@ -222,7 +222,7 @@ func TestLinksCloseWhileCut(t *testing.T) {
 
 // Each connection has its own delay, so data can arrive out of order between connections, but not
 // within one.
-func TestLinksScatter(t *testing.T) {
+func TestLinksReorderConnections(t *testing.T) {
 	t.Parallel()
 	links := newLinkedMembers(t, 2)
 	undo := links.Scatter(0, 1, time.Hour)

@@ -149,7 +149,7 @@ func TestBootstrapWithoutADisk(t *testing.T) {
 }
 
 // Each damage of files is detected at the start, and the suggested recovery works.
-func TestDamages(t *testing.T) { //nolint:tparallel // one cluster, one after the other
+func TestDamagedFilesAreDetectedAndRecovered(t *testing.T) { //nolint:tparallel // one cluster, one after the other
 	t.Parallel()
 	s := startCluster(t, func(s *testCluster) { require.NoError(t, s.Points.SnapshotOften()) })
 	r := rand.New(rand.NewPCG(1, 0))
@@ -177,7 +177,7 @@ func TestDamages(t *testing.T) { //nolint:tparallel // one cluster, one after th
 	}
 }
 
-func TestDisks(t *testing.T) {
+func TestFullDiskIsInjected(t *testing.T) {
 	t.Parallel()
 	require.Zero(t, os.Geteuid(), "this test needs root, to mount a disk in memory")
 	s := startCluster(t, func(s *testCluster) {

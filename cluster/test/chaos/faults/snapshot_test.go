@@ -9,7 +9,7 @@ import (
 )
 
 // A node that loses an older snapshot starts, so only the newest is damaged.
-func TestNewestSnapshot(t *testing.T) {
+func TestDamageHitsOnlyTheNewestSnapshot(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	_, err := newestSnapshot(dir)

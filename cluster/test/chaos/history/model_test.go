@@ -74,7 +74,7 @@ func provenHolding(uid string, fence int64, keys ...string) *Holding {
 	return &Holding{UID: uid, Fence: fence, Keys: keys, Resting: true, Proven: true}
 }
 
-func TestHistoriesThatCanBe(t *testing.T) {
+func TestLinearizableHistoriesPass(t *testing.T) {
 	t.Parallel()
 	for name, s := range map[string]*script{
 		"nothing": new(script).see(nil),
@@ -126,7 +126,7 @@ func TestHistoriesThatCanBe(t *testing.T) {
 	}
 }
 
-func TestHistoriesThatCanNotBe(t *testing.T) {
+func TestNonLinearizableHistoriesFail(t *testing.T) {
 	t.Parallel()
 	for name, s := range map[string]*script{
 		"waits after its grant": new(script).ask("a", nil).seeWaiting(activeHolding("a", 1, "k")).
@@ -200,7 +200,7 @@ func TestConcurrentOperations(t *testing.T) {
 }
 
 // Pods are checked separately, and stale reads by CheckReads.
-func TestOthersAreNoConcern(t *testing.T) {
+func TestOtherPodsDoNotAffectAHistory(t *testing.T) {
 	t.Parallel()
 	s := new(script).ask("a", activeHolding("a", 1, "k"))
 	s.add(Op{Kind: StaleRead})

@@ -13,7 +13,7 @@ func readAt(kind Kind, begin, end int, index uint64, h *Holding) Op {
 	return Op{Kind: kind, Pod: "p", Outcome: Done, Begin: ms(begin), End: ms(end), Index: index, Held: h, PID: 7}
 }
 
-func TestCheckReads(t *testing.T) {
+func TestInconsistentReadsAndFencesAreFound(t *testing.T) {
 	t.Parallel()
 	asked := Op{Kind: Allocate, Pod: "p", UID: "a", Outcome: Unknown, Begin: ms(1), End: ms(2)}
 	for name, c := range map[string]struct {
@@ -97,7 +97,7 @@ func TestViolationsOfOneKindAreLimited(t *testing.T) {
 	require.Contains(t, found[maxOfAKind], "and 14 more")
 }
 
-func TestSigning(t *testing.T) {
+func TestTwoPodsSigningWithOneKeyAreFound(t *testing.T) {
 	t.Parallel()
 	s := NewSigning()
 	s.Begin("p", "a", []string{"k", "l"}, ms(1))
@@ -110,7 +110,7 @@ func TestSigning(t *testing.T) {
 	require.Contains(t, s.Found()[0], "two pods sign with k: UID b of q")
 }
 
-func TestRecorder(t *testing.T) {
+func TestRecorderWritesOperations(t *testing.T) {
 	t.Parallel()
 	r := NewRecorder()
 	before := r.Now()

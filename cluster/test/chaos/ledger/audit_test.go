@@ -63,7 +63,7 @@ func TestCorrectDepositsHaveNoViolations(t *testing.T) {
 	require.Empty(t, Violations(l, said.Deposits, said.Accounts))
 }
 
-func TestViolations(t *testing.T) {
+func TestDoubleDepositAndOtherViolationsAreFound(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		spoil func(l *Ledger, said *state)

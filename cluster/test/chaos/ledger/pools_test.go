@@ -49,7 +49,7 @@ func TestOfferedKeyIsJudgedByItsFirstDeposit(t *testing.T) {
 	}
 }
 
-func TestSecondStakeIsFoundWithoutANodesState(t *testing.T) {
+func TestDoubleDepositIsFoundWithoutANodesState(t *testing.T) {
 	t.Parallel()
 	stake := depositEvent{pubkey: pubkey(0), gwei: stakeGwei}
 	topUp := depositEvent{pubkey: pubkey(0), gwei: stakeGwei / 16}

@@ -18,7 +18,7 @@ var chain = duties.Chain{
 	GenesisValidatorsRoot: "0x0101010101010101010101010101010101010101010101010101010101010101",
 }
 
-func TestSlashablePairs(t *testing.T) {
+func TestDoubleProposalDoubleVoteAndSurroundVoteAreFound(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		a, b      []byte

@@ -22,7 +22,7 @@ func TestDeprecatedPredicatesFollowTheState(t *testing.T) {
 	}
 }
 
-func TestBlockThatATwinAlsoHadClearsNobody(t *testing.T) {
+func TestBlockThatATwinAlsoHadClearsNoPod(t *testing.T) {
 	t.Parallel()
 	var a, b Record
 	both := Copies{Signed: []*Record{&a, &b}}

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestRejectedRequests(t *testing.T) {
+func TestInvalidRequestsAreRejected(t *testing.T) {
 	t.Parallel()
 	change := func(old, other string) string {
 		require.Contains(t, attestationJSON, old)
@@ -92,7 +92,7 @@ func TestRejectedRequests(t *testing.T) {
 }
 
 // Each value is put into a recorded request. Lists that exceed their limit must not be hashed.
-func TestRejectedValues(t *testing.T) {
+func TestInvalidValuesAreRejected(t *testing.T) {
 	t.Parallel()
 	byName := make(map[string]recorded)
 	for _, one := range readRecorded(t) {

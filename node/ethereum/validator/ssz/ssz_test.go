@@ -62,7 +62,7 @@ func TestLimitIsRoundedUp(t *testing.T) {
 	}
 }
 
-func TestVector(t *testing.T) {
+func TestVectorRoot(t *testing.T) {
 	t.Parallel()
 	data := make([]byte, 70)
 	for i := range data {

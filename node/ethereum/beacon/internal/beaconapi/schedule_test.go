@@ -16,7 +16,7 @@ func successorNames(s *Schedule) map[byte]string {
 	return names
 }
 
-func TestSuccessorsOfVersions(t *testing.T) {
+func TestForkVersionsHaveTheirSuccessors(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../../testdata/prysm-gloas/spec.json")
 	require.NoError(t, err)

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestNumbers(t *testing.T) {
+func TestNumbersAreDecoded(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]uint64{`"0"`: 0, `7`: 7, `"18446744073709551615"`: math.MaxUint64} {
 		var n Number

@@ -99,7 +99,8 @@ func (j *jury) questions() (times []time.Duration) {
 	return times
 }
 
-// become first lets the queries that have begun meet the former behaviors.
+// become changes the behaviors of the nodes, after the running queries have finished with the
+// former ones.
 func (j *jury) become(behaviors ...string) {
 	synctest.Wait()
 	for i, is := range behaviors {
@@ -222,7 +223,7 @@ func TestRefusalHasTheViewOfEachBeaconNode(t *testing.T) {
 	})
 }
 
-func TestOnlyTheFirstVoteOfAnEpochWaitsAndOnlyForTheNeededAnswers(t *testing.T) {
+func TestConfirmationDelaysOnlyAnEpochsFirstVote(t *testing.T) {
 	t.Parallel()
 	withJury(t, twoOfThree, []string{right, hangs, right}, func(j *jury) {
 		j.slowDown(0, 10*time.Millisecond)
@@ -246,7 +247,7 @@ func TestOnlyTheFirstVoteOfAnEpochWaitsAndOnlyForTheNeededAnswers(t *testing.T) 
 	})
 }
 
-func TestSilentBeaconNodeIsNotWaitedForUntilItHasAnswered(t *testing.T) {
+func TestSilentBeaconNodeIsNotAwaited(t *testing.T) {
 	t.Parallel()
 	withJury(t, twoOfThree, []string{hangs, hangs, hangs}, func(j *jury) {
 		j.requireSigned(right, maxWait)
@@ -287,7 +288,7 @@ func TestDissentLastsUntilTheBeaconNodeAnswers(t *testing.T) {
 	}
 }
 
-func TestBeaconNodeIsSilentWithoutItsExecutionClientAndAgainstWhileThatCatchesUp(t *testing.T) {
+func TestBeaconNodeOpinionFollowsItsExecutionClient(t *testing.T) {
 	t.Parallel()
 	withJury(t, Confirmation{2, Enforce}, []string{right, right}, func(j *jury) {
 		j.requireSigned(right, 0)
@@ -353,7 +354,7 @@ func TestOnlyTheSourceCountsInTheFirstTwoSlots(t *testing.T) {
 	})
 }
 
-func TestBeaconNodeIsAskedOnlyWithTheBlockOrWhenVotesAreDue(t *testing.T) {
+func TestBeaconNodeIsAskedOnlyWithABlockOrWhenDue(t *testing.T) {
 	t.Parallel()
 	withJury(t, twoOfThree, []string{right, right, right}, func(j *jury) {
 		j.getBlocksAfter(1200 * time.Millisecond)
@@ -447,7 +448,7 @@ func BenchmarkConfirmedVote(b *testing.B) {
 	}
 }
 
-func TestOneNodeWithTwoKeysDoesNotConfirmTwice(t *testing.T) {
+func TestBeaconNodeWithTwoAPIKeysConfirmsOnce(t *testing.T) {
 	t.Parallel()
 	err := Confirmation{Needed: 2, Mode: Enforce}.Check([]string{"https://a/?key=1", "https://a?key=2"})
 	require.ErrorContains(t, err, "would count twice")

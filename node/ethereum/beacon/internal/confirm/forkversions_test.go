@@ -75,7 +75,7 @@ var (
 	beforeFork = forkNode{gloasEpoch: 10, head: 79}
 )
 
-func TestFormerVersionIsRefusedOnlyWithoutDoubt(t *testing.T) {
+func TestFormerForkVersionIsRefusedOnlyWithoutDoubt(t *testing.T) {
 	t.Parallel()
 	hanging := forkNode{hangs: true}
 	postponed := forkNode{gloasEpoch: 20, head: 80}
@@ -128,7 +128,7 @@ func TestFormerVersionIsRefusedOnlyWithoutDoubt(t *testing.T) {
 	}
 }
 
-func TestNothingIsRefusedBeforeEveryBeaconNodeWasAsked(t *testing.T) {
+func TestForkVersionRefusalWaitsForEveryBeaconNode(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		f, _ := watchForks(t, afterFork, forkNode{hangs: true})

@@ -69,7 +69,7 @@ func TestReaderAsksAgainOnlyAfterTheNodeHasCaughtUp(t *testing.T) {
 }
 
 // A correct node that rejects all blocks of an invalid chain falls behind in this way.
-func TestNodeThatIsFarBehindIsAskedOnceAndStillCounts(t *testing.T) {
+func TestLaggingNodeIsAskedOnceAndStillCounts(t *testing.T) {
 	t.Parallel()
 	withJury(t, Confirmation{1, Strict}, []string{right}, func(j *jury) {
 		j.stopHead(0, 7*32)
@@ -86,7 +86,7 @@ func TestNodeThatIsFarBehindIsAskedOnceAndStillCounts(t *testing.T) {
 	})
 }
 
-func TestNodeThatIsFarBehindCountsAgainstAfterItsRequestFailed(t *testing.T) {
+func TestLaggingNodeDissentsAfterAFailedRequest(t *testing.T) {
 	t.Parallel()
 	withJury(t, Confirmation{2, Enforce}, []string{wrong, right}, func(j *jury) {
 		j.stopHead(1, 7*32)
@@ -101,7 +101,7 @@ func TestNodeThatIsFarBehindCountsAgainstAfterItsRequestFailed(t *testing.T) {
 	})
 }
 
-func TestNodeThatCatchesUpWithAHaltedChainIsAskedOnceMore(t *testing.T) {
+func TestNodeOnAHaltedChainIsAskedOnceMore(t *testing.T) {
 	t.Parallel()
 	withJury(t, Confirmation{1, Strict}, []string{right}, func(j *jury) {
 		j.stopHead(0, 7*32)

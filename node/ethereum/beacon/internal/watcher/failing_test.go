@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-func TestChanceMakesKeysFailLessThanOnceAWeek(t *testing.T) {
+func TestFalseAlarmsAreRarerThanWeekly(t *testing.T) {
 	t.Parallel()
 	for _, keysPerPod := range []int{1, 2, 8, 400, chanceKeys} {
 		t.Run(strconv.Itoa(keysPerPod), func(t *testing.T) {
@@ -156,7 +156,7 @@ func TestKeyThatMissesOftenFailsAtTwoMissesInARow(t *testing.T) {
 	}
 }
 
-func TestOnlyUnexcusedMissesWithThePresentPodAreFrequent(t *testing.T) {
+func TestFrequentMissesCountOnlyForTheCurrentPod(t *testing.T) {
 	t.Parallel()
 	tally := &epochTally{epochRecord: &epochRecord{epochVotes: &epochVotes{}}, earlier: &Summary{}}
 	missOften := func(why string) (d KeyDuties) {
@@ -177,7 +177,7 @@ func TestOnlyUnexcusedMissesWithThePresentPodAreFrequent(t *testing.T) {
 	require.False(t, withNewPod.missesOften())
 }
 
-func TestFaultThatAnOlderLeaderReportedGoesOnWithoutAStart(t *testing.T) {
+func TestFaultFromAnOlderLeaderHasNoStart(t *testing.T) {
 	t.Parallel()
 	w := newDying(t, "files", 8, 1)
 	w.failingIn(20)
@@ -191,7 +191,7 @@ func TestFaultThatAnOlderLeaderReportedGoesOnWithoutAStart(t *testing.T) {
 	}
 }
 
-func TestListOfMissingKeysClearsNoKeyThatItLeftOut(t *testing.T) {
+func TestTruncatedListOfMissesClearsNoKey(t *testing.T) {
 	t.Parallel()
 	missing := newDying(t, "files", maxMissingKeys+2, maxMissingKeys+1).failingIn(17).Missing
 	last, known := missing.Find(maxMissingKeys - 1)

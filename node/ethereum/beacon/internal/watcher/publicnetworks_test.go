@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-func TestOnlyACustomNetworkGetsAdviceToSkipTheCheck(t *testing.T) {
+func TestSkippingTheCheckIsAdvisedOnlyOnCustomNetworks(t *testing.T) {
 	t.Parallel()
 	roots := map[string]string{
 		"custom":  hex.EncodeToString(simNetwork.GenesisValidatorsRoot[:]),

@@ -200,7 +200,7 @@ func TestDeepReorgPausesNoKeyForTheVotesOfOthers(t *testing.T) {
 	require.Zero(t, total.Attested)
 }
 
-func TestManyFindingsInOnePoolPauseNoneAndDoNotHideThoseOfAnother(t *testing.T) {
+func TestMassFindingsInAPoolPauseNoKey(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, maxPausedAtOnce+2)
 	w.movePool(&fsmpb.PoolSettings{}, 3)

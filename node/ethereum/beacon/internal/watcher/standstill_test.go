@@ -19,7 +19,7 @@ func (w *watched) backToGenesis() {
 	w.changeLeader(nil, Span{})
 }
 
-func TestRestoreOnAChainWithoutBlocksNamesTheWayOn(t *testing.T) {
+func TestRestoreWithoutBlocksNamesTheNextStep(t *testing.T) {
 	t.Parallel()
 	w := newRestored(t, "remote")
 	w.noBlock = map[uint64]bool{42: true, 43: true, 44: true, 45: true, 46: true, 47: true, 48: true}

@@ -185,7 +185,7 @@ func TestEpochsThatNoBeaconNodeServesAreLeftOut(t *testing.T) {
 	}
 }
 
-func TestMissedDutyHasTheReasonThatHeldThen(t *testing.T) {
+func TestMissedDutyHasTheReasonOfItsTime(t *testing.T) {
 	t.Parallel()
 	for why, interrupt := range map[string]func(*watched){
 		WhyNotSigned: func(w *watched) { w.until(17) },
@@ -250,7 +250,7 @@ func TestPauseOfListedKeysExcusesTheirDuties(t *testing.T) {
 	require.Zero(t, pod.Failing)
 }
 
-func TestPoolStopsWithOneEpochIfFourKeysHaveAttested(t *testing.T) {
+func TestPoolOfFourKeysIsStoppedAfterOneEpoch(t *testing.T) {
 	t.Parallel()
 	for keys, stops := range map[uint32]bool{3: false, 4: true} {
 		w := newWatched(t, uint64(keys))
@@ -306,7 +306,7 @@ func TestSlashingPausesThePoolWithinASlot(t *testing.T) {
 	}
 }
 
-func TestWhoWasPaidForABlock(t *testing.T) {
+func TestBlockFeeRecipientIsDetermined(t *testing.T) {
 	t.Parallel()
 	pool := beaconapi.Address{1}
 	other := beaconapi.Address{2}
@@ -378,7 +378,8 @@ func TestWhoWasPaidForABlock(t *testing.T) {
 			w.feeRecipient = tc.recipient
 			w.proposers = map[uint64]uint64{50: 0}
 			w.until(13)
-			// The block owes its fees to the former address.
+			// The pool's address changes after the block, which therefore had to pay the former
+			// address.
 			w.movePool(&fsmpb.PoolSettings{FeeRecipient: keyAt(9)[28:]})
 			w.changeLeader(w.watcher.Summary(), Span{})
 			w.until(14)
@@ -401,7 +402,7 @@ func TestWhoWasPaidForABlock(t *testing.T) {
 	}
 }
 
-func TestAnEpochTakesAtMost80Requests(t *testing.T) {
+func TestEpochTakesAtMost80Requests(t *testing.T) {
 	t.Parallel()
 	w := watchedOn(t, 1200, beacontest.New(t, simNetwork), &simChain{validators: 3000, perEpoch: 32, perSlot: 2})
 	w.node.Intercept = beacontest.Refuse("/eth/v2/validator/", http.StatusNotFound)
@@ -472,7 +473,7 @@ func BenchmarkWatchEpoch(b *testing.B) {
 	runtime.KeepAlive(w)
 }
 
-func TestPaymentIsUnknownIfTheAddressOfItsTimeIs(t *testing.T) {
+func TestBlockPaymentIsUnknownWithoutItsFeeRecipient(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, 1)
 	w.watcher.nodes.Config.Transactions = func(context.Context, [32]byte) ([]beaconapi.Transaction, error) {
