@@ -102,6 +102,14 @@ linters:
           list-mode: lax
           files: ["${config-path}/node/**.go", "!${config-path}/node/ethereum/**.go", "${config-path}/api/clouds/*.go"]
           deny: [{pkg: github.com/keysteward/keysteward/node/ethereum, desc: "only validator keys import it"}]
+        # Checks only read the facts that they are given.
+        checks-pure:
+          list-mode: lax
+          files: ["${config-path}/api/overview/internal/checks/*.go", "!$test"]
+          deny:
+            - {pkg: os, desc: "no disk"}
+            - {pkg: net, desc: "no network"}
+            - {pkg: sync, desc: "a check keeps nothing between calls"}
         scripts:
           list-mode: lax
           files: [$all, "!${config-path}/scripts/**.go"]
@@ -111,6 +119,7 @@ linters:
           files: [$all, "!$test", "!${config-path}/**test/**.go"]
           deny:
             - {pkg: github.com/keysteward/keysteward/api/apitest, desc: "only tests may import it: it encrypts nothing"}
+            - {pkg: github.com/keysteward/keysteward/api/overview/internal/facts/factstest, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/client/clienttest, desc: "only tests may import it: it contains the server"}
             - {pkg: github.com/keysteward/keysteward/cluster/test, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/fsm/fsmtest, desc: "only tests may import it"}
@@ -294,6 +303,8 @@ linters:
       - linters: [revive]
         path: ^client/cli/internal/
         text: exported|unexported-return
+      # The field When of a kind is its documentation.
+      - {linters: [revive], path: ^api/overview/internal/checks/, text: exported var}
       # The folder of failpoints is named by an environment variable, in test builds.
       - linters: [gosec]
         path: ^node/failpoint/

@@ -1,7 +1,9 @@
-// Package attention declares the kinds of problems that need a person. Package overview finds the
-// problems themselves, which are called items. The metric keysteward_attention, the tables in
-// docs/operate/monitoring.md and the codes of the Helm chart's alerts are built from the
-// declarations.
+// Package attention lists the kinds of problems that need a person, so that a client can recognize
+// them. The problems themselves are called items.
+//
+// Each kind is declared beside its rule, in api/overview/internal/checks, and make generate copies
+// it here. The tables in docs/operate/monitoring.md and the codes of the Helm chart's alerts are
+// built from this list.
 package attention
 
 import (
@@ -21,18 +23,6 @@ type Kind struct {
 	when     string
 	notes    []string
 }
-
-const (
-	critical = wire.SeverityCritical
-	warning  = wire.SeverityWarning
-
-	// generalAlert fires for every code that belongs to no other alert of the Helm chart.
-	generalAlert = "KeystewardNeedsAttention"
-	noAlert      = ""
-	// remedyTable is the runbook's table of short remedies. A kind with this runbook needs a row in
-	// that table.
-	remedyTable = "by-alert"
-)
 
 var allKinds []*Kind
 

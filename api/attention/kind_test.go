@@ -11,6 +11,12 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
+const (
+	// generalAlert fires for every code that belongs to no other alert of the Helm chart.
+	generalAlert = "KeystewardNeedsAttention"
+	noAlert      = ""
+)
+
 func read(t *testing.T, path string) string {
 	t.Helper()
 	text, err := os.ReadFile("../../" + path)

@@ -3,8 +3,7 @@ package overview
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/attention"
+	"github.com/keysteward/keysteward/api/overview/internal/checks"
 	"github.com/keysteward/keysteward/node/gauge"
 )
 
@@ -24,13 +23,12 @@ func (collector) Describe(ch chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c collector) Collect(ch chan<- prometheus.Metric) {
-	counts := make(map[*attention.Kind]float64)
-	last := c.service.currentOverview(0)
-	last.eachItem(&access.Caller{}, func(it *item) { counts[it.kind]++ })
-	for _, k := range attention.All() {
-		gauge.To(ch)(descAttention, counts[k], k.Code(), string(k.Severity()))
+	last := c.service.current(0)
+	counts := last.items.Counts()
+	for _, k := range checks.Kinds() {
+		gauge.To(ch)(descAttention, float64(counts[k]), k.Code, string(k.Severity))
 	}
-	for _, t := range last.tokens {
+	for _, t := range last.facts.ExpiringTokens {
 		gauge.To(ch)(descTokenExpiry, float64(t.Expires.Unix()), t.Caller.Credential, t.Caller.Name,
 			string(t.Caller.Role))
 	}

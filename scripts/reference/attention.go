@@ -44,8 +44,8 @@ func attentionTable(subject string, area wire.Area) string {
 	return table.String() + "\n" + notes.String()
 }
 
-const alertCodesFormat = `{{- /* Written by make generate from api/attention: change it there. ` +
-	`monitoring.yaml uses these lists. */}}
+const alertCodesFormat = `{{- /* Written by make generate from api/overview/internal/checks: ` +
+	`change it there. monitoring.yaml uses these lists. */}}
 {{- define "keysteward.alertCodes" }}
 %s{{- end }}
 

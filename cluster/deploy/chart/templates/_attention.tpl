@@ -1,4 +1,4 @@
-{{- /* Written by make generate from api/attention: change it there. monitoring.yaml uses these lists. */}}
+{{- /* Written by make generate from api/overview/internal/checks: change it there. monitoring.yaml uses these lists. */}}
 {{- define "keysteward.alertCodes" }}
 KeystewardAttestationsUnconfirmed: [attestation-refused, attestation-unconfirmed]
 KeystewardBeaconNodeDown: [beacon-node]

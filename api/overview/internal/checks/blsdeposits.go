@@ -1,0 +1,40 @@
+package checks
+
+import (
+	"slices"
+
+	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/ethereum/waiting"
+)
+
+var BLSDeposits = &Kind{
+	Code: "bls-deposits", Severity: warning, Area: wire.AreaDeposits,
+	Alert: generalAlert, Runbook: remedyTable,
+	When: "the servers pay with [`--bls-withdrawal`](../validators/stakes.md#bls-credentials) " +
+		"on a public network, or before an unknown fork",
+}
+
+var blsCredentials = Check{Kinds: []*Kind{BLSDeposits}, Find: blsDepositItems}
+
+// blsDepositItems warns if the cluster creates validators with BLS credentials on a chain that will
+// burn such deposits. A custom network may never get that fork, so on a custom network the item
+// appears only if there is evidence of a coming fork.
+func blsDepositItems(f *facts.Facts) []Item {
+	isUnknown := func(fork beacon.Fork) bool { return fork.Name != "" && !fork.IsKnown() }
+	held := waiting.Code(f.View.DepositStatus().GetCode()) == waiting.BLSCredentials
+	forkExpected := held || isUnknown(f.Outlook.Fork) || slices.ContainsFunc(f.Outlook.Scheduled, isUnknown)
+	atRisk := forkExpected || slices.Contains(validator.NetworkNames(), f.Network)
+	if !f.BLSDeposits || !atRisk {
+		return nil
+	}
+	return []Item{{
+		Kind: BLSDeposits, Title: "New validators get BLS withdrawal credentials (0x00)",
+		Text: "From the Heze fork on, such a deposit is burned, " +
+			"even if it was made earlier and still waits in the queue. " +
+			"None is paid once a beacon node knows of a fork after Gloas.",
+		Action: "Replace --bls-withdrawal by --withdrawal-address on all servers.",
+	}}
+}

@@ -1,0 +1,51 @@
+package checks
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/format"
+)
+
+var AccessSpansPools = &Kind{
+	Code: "access-spans-pools", Severity: warning, Area: wire.AreaKeys,
+	Alert: generalAlert, Runbook: remedyTable,
+	When: "a rule of `--pods`, or a token for a namespace or pod, " +
+		"[names no pool](access.md#pods) and reaches several",
+}
+
+var broadGrants = Check{Kinds: []*Kind{AccessSpansPools}, Find: broadGrantItems}
+
+func broadGrantItems(f *facts.Facts) (items []Item) {
+	for _, grant := range f.BroadGrants {
+		items = append(items, broadGrantItem(grant))
+	}
+	return items
+}
+
+func broadGrantItem(g access.BroadGrant) Item {
+	const maxNamed = 5
+	pools := strings.Join(g.Pools[:min(len(g.Pools), maxNamed)], ", ")
+	if len(g.Pools) > maxNamed {
+		pools += fmt.Sprintf(" and %d more", len(g.Pools)-maxNamed)
+	}
+	it := Item{
+		Kind: AccessSpansPools, Object: cmp.Or(g.Rule, g.Namespace),
+		Title:  "The rule " + g.Rule + " of --pods reaches several pools",
+		Text:   "Its pods can take keys of the pools " + pools + ", and have stakes paid where the cluster pays.",
+		Action: "Add :pool=NAME to the rule, and restart the servers one by one.",
+	}
+	if g.Rule == "" {
+		it.Title = "Tokens of namespace " + g.Namespace + " reach several pools"
+		it.Text = fmt.Sprintf(
+			"%s, such as %s, can take keys of the pools %s, and have stakes paid where the cluster pays.",
+			format.Plural(len(g.Tokens), "token"), g.Tokens[0], pools)
+		it.Action = "Replace them by tokens from keysteward tokens create --pool NAME, and revoke them."
+		it.Command = "keysteward tokens list"
+	}
+	return it
+}

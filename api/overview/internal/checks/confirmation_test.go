@@ -1,0 +1,22 @@
+package checks
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/overview/internal/facts/factstest"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
+)
+
+func TestConfirmationSettingsThatDifferAreNamed(t *testing.T) {
+	t.Parallel()
+	c := factstest.New()
+	settings := beacon.ConfirmReport{Needed: 1, Mode: beacon.Strict, Views: make([]beacon.View, 1)}
+	confirms := facts.Report{Signer: true, Confirmation: settings}
+	require.Empty(t, itemsOf(t, &voteConfirmation, c.Facts(confirms, confirms)))
+
+	it := onlyItemOf(t, &voteConfirmation, c.Facts(confirms, confirms, facts.Report{Signer: true}))
+	require.Contains(t, it.Text, "a, b: 1 of 1, strict; c: no confirmation")
+}

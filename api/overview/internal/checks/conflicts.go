@@ -1,0 +1,81 @@
+package checks
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/overview/internal/scope"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+var SignatureRefused = &Kind{
+	Code: "signature-refused", Severity: critical, Area: wire.AreaKeys,
+	Alert: "KeystewardTwoValidators", Runbook: remedyTable,
+	When:  "a pod asks for a slashable signature, or for over a minute with a key that it does not hold",
+	Notes: []string{"The item ends 15 minutes after the pod's last request."},
+}
+
+// conflictGrace is how long a pod's signing requests may be refused before an attention item
+// appears. Brief refusals are normal, because a pod that is being deleted keeps using its
+// former keys for a moment.
+const conflictGrace = time.Minute
+
+var signingConflicts = Check{Kinds: []*Kind{SignatureRefused}, Find: conflictItems}
+
+// conflictItems returns one item for each pod with a [facts.Conflict], even if several members
+// report that pod.
+func conflictItems(f *facts.Facts) (items []Item) {
+	pods := make(map[string]facts.Conflict)
+	for _, report := range f.Reachable() {
+		for _, c := range report.Conflicts {
+			pod := c.Namespace + "/" + c.Pod + "/" + c.UID
+			if other, known := pods[pod]; known {
+				c = mergeConflicts(c, other)
+			}
+			pods[pod] = c
+		}
+	}
+	for _, pod := range slices.Sorted(maps.Keys(pods)) {
+		if c := pods[pod]; c.Slashable || c.Last.Sub(c.First) >= conflictGrace {
+			items = append(items, conflictItem(c))
+		}
+	}
+	return items
+}
+
+// mergeConflicts combines two conflicts of one pod. A slashable request hides the other kind and
+// keeps its own time, because the operator searches the logs of that time for the cause.
+func mergeConflicts(a, b facts.Conflict) facts.Conflict {
+	if a.Slashable != b.Slashable {
+		if a.Slashable {
+			return a
+		}
+		return b
+	}
+	if b.First.Before(a.First) {
+		a, b = b, a
+	}
+	if b.Last.After(a.Last) {
+		a.Last = b.Last
+	}
+	return a
+}
+
+func conflictItem(c facts.Conflict) Item {
+	it := podItem(SignatureRefused, &fsmpb.Pod{Namespace: c.Namespace, Name: c.Pod}, c.First)
+	if c.Pod == "" { // The pod has no allocation and gave only its UID.
+		it.Scope = scope.PodWithUID(c.Namespace, c.UID)
+		it.Object = c.UID
+	}
+	it.Text = "Its requests with key " + c.Key + " were refused. Nothing was signed twice."
+	it.Title = it.Object + " uses a key that it does not hold"
+	it.Action = "Stop the pod, or give it keys of its own."
+	if c.Slashable {
+		it.Title = it.Object + " asked for a slashable signature"
+		it.Action = "Check that only one validator client has its credentials, and check its clock and beacon node."
+	}
+	return it
+}

@@ -1,0 +1,190 @@
+package checks
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/overview/internal/scope"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/format"
+)
+
+var (
+	DutiesMissed = &Kind{
+		Code: "duties-missed", Severity: warning, Area: wire.AreaKeys, LosesDuties: true,
+		Alert: "KeystewardDutiesMissed", Runbook: "duties-are-missed",
+		When: "a pod or a shared pool [misses attestations or sync committee messages](../validators/duties.md#duties)",
+	}
+	PoolStopped = &Kind{
+		Code: "pool-stopped", Severity: critical, Area: wire.AreaKeys, LosesDuties: true,
+		Alert: "KeystewardPoolStopped", Runbook: "duties-are-missed",
+		When: "no key of a pool attested in the last epoch read; in a pool of fewer than four keys, for four epochs",
+	}
+	KeysIdle = &Kind{
+		Code: "keys-idle", Severity: critical, Area: wire.AreaKeys, LosesDuties: true,
+		Alert: "KeystewardDutiesMissed", Runbook: "duties-are-missed",
+		When: "active validators with free keys missed two epochs",
+	}
+)
+
+const (
+	adviceCheckClient     = "Check that its validator client runs, has the keys, and reaches a synced beacon node."
+	adviceStopOtherClient = "Find the other validator client, stop it permanently and delete its keystores. "
+)
+
+var missTexts = map[wire.MissReason]string{
+	wire.MissReasonNotAsked: " The remote signer was not asked.",
+	wire.MissReasonRefused:  " The remote signer refused its requests.",
+	wire.MissReasonLate:     " The remote signer signed, but the attestations were late or not published.",
+}
+
+var missedDuties = Check{Kinds: []*Kind{DutiesMissed, PoolStopped, KeysIdle}, Find: dutyItems}
+
+func dutyItems(f *facts.Facts) (items []Item) {
+	if f.Chain == nil {
+		return nil
+	}
+	stopped := make(map[string]bool)
+	for _, g := range f.Chain.Pools {
+		if g.Stopped {
+			stopped[g.Pool] = true
+			items = append(items, stoppedItem(f, g))
+		}
+	}
+	failingPods := make(map[string]int)
+	for _, g := range f.Chain.Pods {
+		if g.Pod != "" && g.Failing > 0 {
+			failingPods[g.Pool]++
+		}
+	}
+	for _, g := range f.Chain.Pods {
+		switch why := f.MissReason(g); {
+		case g.Pod == "" && stopped[g.Pool]:
+			// The item of the stopped pool covers these keys.
+		case g.Pod != "" && !facts.IsHeld(f.View.Allocation(g.Namespace, g.Pod)):
+			// The pod no longer holds keys.
+		case g.Failing == 0 && g.FailingSync > 0:
+			items = append(items, syncItem(f, g))
+		case g.Failing == 0, why == wire.MissReasonPaused:
+			// Report nothing if no key is failing, or if signing is paused. The second check is
+			// needed because Keysteward version 0.3.0 counts paused keys as failing.
+		case g.Pod == "" && why != wire.MissReasonUnassigned: // The keys belong to a shared pool.
+			items = append(items, withMissingOf(poolMissedDutiesItem(g.Pool, missedText(f, g, why)), g))
+		case g.Pod == "":
+			items = append(items, withMissing(Item{
+				Kind:  KeysIdle,
+				Scope: scope.Pool(g.Pool),
+				Title: "Active validators have no pod",
+				Text: fmt.Sprintf("%s of pool %s missed two epochs, up to epoch %d, and lose stake.",
+					format.Plural(int(g.Failing), "validator"), g.Pool, f.Chain.Epoch),
+				Action:  "Allocate the keys to a pod, or exit the validators.",
+				Command: "keysteward keys list --state free",
+			}, g.Missing, int(g.Failing), false))
+		default:
+			it := missedDutiesItem(&fsmpb.Pod{Namespace: g.Namespace, Name: g.Pod}, missedText(f, g, why))
+			if stopped[g.Pool] && failingPods[g.Pool] > 1 {
+				// Pods that stop together have one cause.
+				it.SummedUpIn = new(scope.Pool(g.Pool))
+			}
+			items = append(items, withMissingOf(it, g))
+		}
+	}
+	return items
+}
+
+var silentKeys = Check{Kinds: []*Kind{DutiesMissed}, Find: silentItems}
+
+// silentItems reports keys that get no signatures, while the chain's results are unknown.
+func silentItems(f *facts.Facts) (items []Item) {
+	for _, g := range f.Silent.Groups {
+		text := fmt.Sprintf("%d of its %s got no attestation signed in two epochs.",
+			g.Count, format.Plural(g.All, "key"))
+		var it Item
+		if g.Pod != nil {
+			it = missedDutiesItem(g.Pod, text)
+		} else {
+			it = poolMissedDutiesItem(g.Pool, text)
+		}
+		items = append(items, withMissing(it, &g.Missing, g.Count, g.Count < g.All))
+	}
+	return items
+}
+
+func missedDutiesItem(p *fsmpb.Pod, text string) Item {
+	it := podItem(DutiesMissed, p, time.Time{})
+	it.Title = it.Object + " misses duties"
+	it.Text = text
+	it.Action = adviceCheckClient
+	return it
+}
+
+func poolMissedDutiesItem(pool, text string) Item {
+	return Item{
+		Kind:    DutiesMissed,
+		Scope:   scope.Pool(pool),
+		Title:   "Pool " + pool + " misses duties",
+		Text:    text,
+		Command: "keysteward assignments",
+		Action:  "Check that the validator clients of its pods run, and reach a synced beacon node.",
+	}
+}
+
+// withMissing gives an item the start of its fault, and the first of the keys that miss. The text
+// names them only if other keys work. An older leader reports neither, so m can be nil.
+func withMissing(it Item, m *beacon.Missing, missing int, othersWork bool) Item {
+	it.IsStartUnknown = true
+	if m == nil {
+		return it
+	}
+	it.Began = m.Since
+	it.MissingKeys = m.Named
+	switch named := strings.Join(m.Named, ", "); {
+	case !othersWork, named == "":
+	case missing == 1:
+		it.Text += " The key that misses is " + named + "."
+	case missing == len(m.Named):
+		it.Text += " The keys that miss are " + named + "."
+	default:
+		it.Text += " The first keys that miss are " + named + "."
+	}
+	return it
+}
+
+func withMissingOf(it Item, g beacon.Group) Item {
+	return withMissing(it, g.Missing, int(g.Failing), g.Attested > 0)
+}
+
+func missedText(f *facts.Facts, g beacon.Group, why wire.MissReason) string {
+	return fmt.Sprintf("The chain lacks %d of its %s of epoch %d.%s",
+		g.MissedAttestations, format.Plural(int(g.Attested+g.MissedAttestations), "attestation"),
+		f.Chain.Epoch, missTexts[why])
+}
+
+func stoppedItem(f *facts.Facts, pool beacon.Group) Item {
+	return Item{
+		Kind:           PoolStopped,
+		Began:          stoppedSince(f, pool.Pool),
+		IsStartUnknown: true,
+		Scope:          scope.Pool(pool.Pool),
+		Title:          "Pool " + pool.Pool + " has stopped attesting",
+		Text: fmt.Sprintf(
+			"The chain lacks all %d of its attestations of epoch %d. Its validators lose stake, and miss their blocks.",
+			pool.MissedAttestations, f.Chain.Epoch),
+		Action:  "Check that its pods run, and that their validator clients reach the signer and a synced beacon node.",
+		Command: "keysteward assignments",
+	}
+}
+
+// stoppedSince returns when the last of a pool's failing pods stopped, or zero if that is unknown.
+func stoppedSince(f *facts.Facts, pool string) (last time.Time) {
+	for _, g := range f.Chain.Pods {
+		if g.Pool == pool && g.Missing != nil {
+			last = facts.LaterOf(last, g.Missing.Since)
+		}
+	}
+	return last
+}

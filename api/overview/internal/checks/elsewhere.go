@@ -1,0 +1,85 @@
+package checks
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/overview/internal/scope"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/shell"
+)
+
+var KeyRunsElsewhere = &Kind{
+	Code: "key-runs-elsewhere", Severity: critical, Area: wire.AreaKeys,
+	Alert: "KeystewardKeyRunsElsewhere", Runbook: "a-key-runs-elsewhere",
+	When: "a key [signed outside the cluster](../validators/duties.md#keys-that-run-elsewhere), or a " +
+		"[restore](restores.md#decide-disputes) has paused it because it may do so",
+}
+
+var manyKeysElsewhere = Check{Kinds: []*Kind{KeyRunsElsewhere}, Find: elsewhereItems}
+
+// elsewhereItems reports keys that the chain shows to sign outside the cluster, if they are so many
+// that the leader has paused none.
+func elsewhereItems(f *facts.Facts) (items []Item) {
+	if f.Chain == nil {
+		return nil
+	}
+	for pool, n := range f.Chain.ElsewhereByPool {
+		it := manyElsewhereItem(n, f.Chain.Epoch, "--pool", pool)
+		it.Title += " in pool " + pool
+		it.Scope = scope.KeysOfPool(pool)
+		items = append(items, it)
+	}
+	if f.Chain.Elsewhere > 0 && len(f.Chain.ElsewhereByPool) == 0 {
+		// Earlier Keysteward versions report no counts per pool.
+		items = append(items, manyElsewhereItem(f.Chain.Elsewhere, f.Chain.Epoch, "--all"))
+	}
+	return items
+}
+
+func manyElsewhereItem(keys int, epoch uint64, target ...string) Item {
+	return Item{
+		Kind: KeyRunsElsewhere, Title: "Many keys seem to run elsewhere",
+		Text: fmt.Sprintf(
+			"%d keys signed in epoch %d, but not through this cluster. None was paused: the beacon node can be wrong.",
+			keys, epoch),
+		Action: "Check them with another beacon node. " +
+			"If they do sign, pause signing and stop the other validator client.",
+		Command: "keysteward pause " + shell.Join(target...) + " --reason 'keys run elsewhere'",
+	}
+}
+
+var signedInQuarantine = Check{Kinds: []*Kind{KeyRunsElsewhere}, Find: signedInQuarantineItems}
+
+// signedInQuarantineItems returns one item for each pool with keys that signed after an operator
+// had confirmed that their validator client was stopped.
+func signedInQuarantineItems(f *facts.Facts) (items []Item) {
+	for _, pool := range slices.Sorted(maps.Keys(f.SignedInQuarantine)) {
+		items = append(items, SignedInQuarantineItem(f.View.PoolName(pool), f.SignedInQuarantine[pool]))
+	}
+	return items
+}
+
+// SignedInQuarantineItem describes keys of one pool that signed in quarantine.
+func SignedInQuarantineItem(pool string, keys []*fsmpb.Key) Item {
+	k := keys[0]
+	key := httpserver.Hex(k.GetPubkey())
+	more := ""
+	if n := len(keys) - 1; n > 0 {
+		more = fmt.Sprintf(" So did %d more.", n)
+	}
+	return Item{
+		Kind:    KeyRunsElsewhere,
+		Title:   "Imported keys still run elsewhere",
+		Scope:   scope.KeysOfPool(pool),
+		Command: "keysteward keys show " + key,
+		Text: fmt.Sprintf(
+			"Key %s signed in epoch %d, after it was confirmed to be stopped.%s Such keys stay in quarantine.",
+			key, k.GetProof().GetActiveEpoch(), more),
+		Action: adviceStopOtherClient + "Then run keysteward keys confirm-stopped again.",
+	}
+}

@@ -1,0 +1,144 @@
+package checks
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/format"
+)
+
+var ForkUnprepared = &Kind{
+	Code: "fork-unprepared", Severity: warning, Area: wire.AreaKeys,
+	Alert: "KeystewardForkUnprepared", Runbook: "prepare-for-a-fork",
+	When: "within 14 days of Gloas, a beacon node, a validator client or a pool is " +
+		"[not ready for it](../validators/forks.md#what-status-checks)",
+}
+
+// forkCause is one reason why the fork would cost duties or fees.
+type forkCause struct {
+	// names has the affected beacon nodes, pods or pools.
+	names           []string
+	problem, remedy string
+}
+
+var gloasReadiness = Check{Kinds: []*Kind{ForkUnprepared}, Find: gloasItems}
+
+// gloasItems returns one item that lists everything that the fork would break.
+func gloasItems(f *facts.Facts) []Item {
+	if !f.IsGloasNear() {
+		return nil
+	}
+	causes := gloasCauses(f)
+	if len(causes) == 0 {
+		return nil
+	}
+	texts := []string{fmt.Sprintf("The fork applies from epoch %d, on %s.",
+		f.Gloas.Epoch, f.Gloas.At.Format(ForkTimeLayout))}
+	var remedies []string
+	for _, c := range causes {
+		texts = append(texts, c.problem+": "+FirstNames(c.names)+".")
+		remedies = append(remedies, c.remedy)
+	}
+	texts = append(texts, UncheckedForGloas(f))
+	remedies = append(remedies, "The checklist is in docs/validators/forks.md.")
+	return []Item{{
+		Kind: ForkUnprepared, Object: f.Gloas.Name, Title: "Validators are not ready for Gloas",
+		Text: strings.Join(texts, " "), Action: strings.Join(remedies, " "),
+	}}
+}
+
+func gloasCauses(f *facts.Facts) []forkCause {
+	nodes := forkCause{
+		problem: "Beacon nodes that lack the fork or have an earlier date, and would leave the chain",
+		remedy:  "Update these beacon nodes and their execution clients.",
+	}
+	pods := forkCause{
+		problem: "Pods whose validator client does not serve builder_config, " +
+			"and so seems to lack the fork and would miss every duty",
+		remedy: "Update the image of these pods.",
+	}
+	dates := forkCause{
+		problem: "Pods whose validator client has no date for the fork, or another one, and would miss every duty",
+		remedy:  "Give these pods an image whose release notes name this date.",
+	}
+	builders := forkCause{
+		problem: "Pools that register with relays but have no builders, and would get no bids from relays",
+		remedy: "Add builders to these pools, and choose maxExecutionPaymentGwei for each: " +
+			"with 0, a relay that only promises never wins.",
+	}
+	gas := forkCause{
+		problem: fmt.Sprintf("Pools whose gasLimit overrides the network's %d", scheduledGasLimit(f)),
+		remedy:  "Remove gasLimit from these pools once the fork has begun, or set it to the network's.",
+	}
+	for _, n := range f.Outlook.Nodes {
+		if n.Read && n.Gloas.Epoch != f.Gloas.Epoch {
+			nodes.names = append(nodes.names, n.Host)
+		}
+	}
+	for _, n := range f.ClientNotes() {
+		if n.GloasEpoch != nil && *n.GloasEpoch != f.Gloas.Epoch {
+			dates.names = append(dates.names, format.PodName(n.Namespace, n.Pod))
+		} else if n.LacksBuilderConfig {
+			pods.names = append(pods.names, format.PodName(n.Namespace, n.Pod))
+		}
+		if n.NeedsBuilders {
+			builders.names = append(builders.names, n.Pool)
+		}
+	}
+	if slices.Contains(builders.names, fsm.DefaultPool) {
+		builders.remedy += " The pool default has none: move its keys to a named pool."
+	}
+	if scheduled := scheduledGasLimit(f); scheduled != 0 {
+		gas.names = poolsWithOtherGasLimit(f.View, scheduled)
+	}
+	return slices.DeleteFunc([]forkCause{nodes, dates, pods, builders, gas}, func(c forkCause) bool {
+		return len(c.names) == 0
+	})
+}
+
+// scheduledGasLimit returns the gas limit that the network has scheduled. It returns 0 if no beacon
+// node with the right date for the fork knows that limit.
+func scheduledGasLimit(f *facts.Facts) (gas uint64) {
+	for _, n := range f.Outlook.Nodes {
+		if n.Gloas.Epoch == f.Gloas.Epoch {
+			gas = cmp.Or(gas, n.GasLimit)
+		}
+	}
+	return gas
+}
+
+func poolsWithOtherGasLimit(view *fsm.View, gas uint64) (names []string) {
+	for pool := range view.Pools() {
+		if own := pool.GetSettings().GetGasLimit(); own != 0 && own != gas {
+			names = append(names, pool.GetName())
+		}
+	}
+	return names
+}
+
+// UncheckedForGloas returns a sentence that lists the preparations that the cluster cannot check.
+func UncheckedForGloas(f *facts.Facts) string {
+	unchecked := []string{
+		"execution clients", "beacon nodes that are not in --beacon-api", "pods without the proxy's --keymanager-url",
+		"the fork schedule of validator clients, except Lighthouse's with proxy and nodes from version 0.8.0 on",
+		"whether a client signs the fork's messages remotely",
+	}
+	var silent []string
+	for _, n := range f.Outlook.Nodes {
+		if !n.Read {
+			silent = append(silent, n.Host)
+		}
+	}
+	if len(silent) > 0 {
+		unchecked = append(unchecked, "beacon nodes that have not answered ("+FirstNames(silent)+")")
+	}
+	if pools := poolsWithOtherGasLimit(f.View, 0); len(pools) > 0 && scheduledGasLimit(f) == 0 {
+		unchecked = append(unchecked, "gasLimit, because no beacon node has a schedule for it ("+FirstNames(pools)+")")
+	}
+	return "Not checked: " + strings.Join(unchecked, "; ") + "."
+}

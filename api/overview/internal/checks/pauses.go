@@ -1,0 +1,139 @@
+package checks
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/overview/internal/scope"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/shell"
+)
+
+var SigningPaused = &Kind{
+	Code: "signing-paused", Severity: warning, Area: wire.AreaKeys,
+	Alert: "KeystewardSigningPaused", Runbook: "signing-is-paused",
+	When: "signing is [paused](../validators/duties.md#pause-signing)",
+}
+
+// ReasonPause marks the items about a pause, whatever their kind.
+const ReasonPause = "pause"
+
+var pausedSigning = Check{Kinds: []*Kind{SigningPaused, KeyRunsElsewhere}, Find: pauseItems}
+
+// pauseItems returns the items about paused signing, one for each pause. An
+// item's Object names what is paused, such as a key or a pool. If operators have paused many
+// keys of one pool, those pauses share one item.
+func pauseItems(f *facts.Facts) (items []Item) {
+	keysByPool := make(map[string][]*fsmpb.Pause)
+	for p := range f.View.Pauses() {
+		k := f.View.PausedKey(p.GetTarget())
+		switch {
+		case p.GetTarget().GetScope() != fsmpb.PauseTarget_SCOPE_KEY:
+			items = append(items, WidePauseItem(p))
+		case k == nil, k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED:
+			// An unknown or retired key has no duties to miss.
+		case p.GetCause() == fsmpb.Pause_CAUSE_OPERATOR:
+			keysByPool[f.View.PoolOf(k)] = append(keysByPool[f.View.PoolOf(k)], p)
+		default:
+			items = append(items, KeyPauseItem(p, k))
+		}
+	}
+	for pool, pauses := range keysByPool {
+		if len(pauses) > MaxPerCode {
+			items = append(items, manyPausesItem(pool, pauses))
+			continue
+		}
+		for _, p := range pauses {
+			items = append(items, KeyPauseItem(p, f.View.PausedKey(p.GetTarget())))
+		}
+	}
+	return items
+}
+
+func pauseItem(p *fsmpb.Pause) Item {
+	name := fsm.TargetName(p.GetTarget())
+	return Item{
+		Kind:   SigningPaused,
+		Object: name,
+		Reason: ReasonPause,
+		Since:  httpserver.Time(p.GetWallMs()),
+		Title:  "Signing is paused: " + name,
+		Text:   withReason("Paused by "+cmp.Or(p.GetBy(), "the cluster"), p.GetReason()),
+		Action: "The validators miss their duties until you resume.",
+	}
+}
+
+// WidePauseItem returns the item for a pause of a pod, of a pool or of all keys.
+func WidePauseItem(p *fsmpb.Pause) Item {
+	it := pauseItem(p)
+	switch t := p.GetTarget(); t.GetScope() {
+	case fsmpb.PauseTarget_SCOPE_POD:
+		namespace, pod, _ := strings.Cut(t.GetName(), "/")
+		it.Action = "The validators miss their duties until you resume, unless other pods of a shared pool serve them."
+		it.Command = "keysteward resume " + shell.Join("--pod", t.GetName())
+		it.Scope = scope.Pod(namespace, pod)
+		if t.GetPool() != "" {
+			it.Scope = scope.PodInPool(namespace, pod, t.GetPool())
+		}
+	case fsmpb.PauseTarget_SCOPE_POOL:
+		it.Command = "keysteward resume " + shell.Join("--pool", t.GetName())
+		it.Scope = scope.Pool(t.GetName())
+	default:
+		it.Command = "keysteward resume --all"
+		it.Scope = scope.Everyone()
+	}
+	if p.GetCause() == fsmpb.Pause_CAUSE_SLASHING {
+		it.Text = withReason("The pool paused itself", p.GetReason())
+		it.Action = "Find the cause of the slashing. " + it.Action
+	}
+	return it
+}
+
+// KeyPauseItem returns the item for a pause of one key.
+func KeyPauseItem(p *fsmpb.Pause, k *fsmpb.Key) Item {
+	it := pauseItem(p)
+	it.Title = "Signing is paused for a key"
+	it.Command = "keysteward resume " + p.GetTarget().GetName()
+	it.Scope = scope.Key(k)
+	if p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {
+		it.Kind = KeyRunsElsewhere
+		it.Title = "A key runs elsewhere"
+		it.Text = "Key " + p.GetTarget().GetName() + " " + p.GetReason() + ". It is paused."
+		it.Action = adviceStopOtherClient + "Then resume. If it still runs, the key is slashed."
+		it.Command += " --confirm-stopped"
+	}
+	switch p.GetBlock() {
+	case fsmpb.Pause_BLOCK_UNSPECIFIED:
+	case fsmpb.Pause_BLOCK_RETIRED_IN_POD:
+		it.Title = "A returned key may still run in its former pod"
+		it.Action = "Stop that pod, and delete its keystore. If this item stays, resume, " +
+			"which ends every reason of the pause. If the pod still runs, the key is slashed."
+	default:
+		it.Title = "A restored key may run elsewhere"
+		it.Action = "If it is to stay elsewhere, retire it with keysteward keys retire --force. Otherwise: " + it.Action
+	}
+	wasForPods := p.GetBlock() == fsmpb.Pause_BLOCK_RETIRED_IN_POD || p.GetBlock() == fsmpb.Pause_BLOCK_IN_POD
+	if wasForPods && len(p.GetPods()) == 0 {
+		it.Title = "A key stays paused after its former pod has stopped"
+		it.Action = "The pause comes from a restore, or has a further reason. Resume once no reason is left. " +
+			"If the key runs elsewhere, it is slashed."
+	}
+	return it
+}
+
+func manyPausesItem(pool string, pauses []*fsmpb.Pause) Item {
+	it := pauseItem(pauses[0])
+	it.Object = ""
+	it.Scope = scope.KeysOfPool(pool)
+	it.Title = fmt.Sprintf("Signing is paused for %d keys", len(pauses))
+	if pool != fsm.DefaultPool {
+		it.Title += " of pool " + pool
+	}
+	it.Command = "keysteward pause --list"
+	return it
+}

@@ -1,0 +1,179 @@
+package checks
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node"
+)
+
+var (
+	MemberSealed = &Kind{
+		Code: "member-sealed", Severity: warning, Area: wire.AreaCluster,
+		Alert: "KeystewardSealed", Runbook: "nodes-are-sealed",
+		When: "a member has been sealed for 5 seconds",
+	}
+	MemberKEK = &Kind{
+		Code: "member-kek", Severity: warning, Area: wire.AreaCluster,
+		Alert: "KeystewardSealed", Runbook: "nodes-are-sealed",
+		When: "for 30 seconds, an unsealed member has had an unavailable key-encryption key, " +
+			"or none that would unseal it again",
+	}
+	CertificateAuthority = &Kind{
+		Code: "certificate-authority", Severity: critical, Area: wire.AreaCluster,
+		Alert: generalAlert, Runbook: "a-certificate-authority-is-unsuitable",
+		When: "a member's CAs are unsuitable: a caller's certificate can make a member, or a key usage is missing",
+	}
+	MemberNetwork = &Kind{
+		Code: "member-network", Severity: critical, Area: wire.AreaCluster,
+		Alert: generalAlert, Runbook: "a-member-has-another-network",
+		When: "a member's flags name another network than the one to which the data belongs",
+	}
+	MemberStarved = &Kind{
+		Code: "member-starved", Severity: warning, Area: wire.AreaCluster,
+		Alert: "KeystewardProcessorStarved", Runbook: "nodes-lack-processor-time",
+		When: "a member has waited for a processor over a quarter of the time for 30 seconds",
+	}
+	MemberSlowDisk = &Kind{
+		Code: "member-slow-disk", Severity: warning, Area: wire.AreaCluster,
+		Alert: "KeystewardDiskSlow", Runbook: "a-disk-is-slow",
+		When: "a member's syncs have taken a fifth of the heartbeat timeout or more for 30 seconds",
+	}
+	MemberPeers = &Kind{
+		Code: "member-peers", Severity: warning, Area: wire.AreaCluster,
+		Alert: generalAlert, Runbook: remedyTable,
+		When: "in a cluster of several, neither a member's `--peers` nor their series has another member",
+	}
+	MemberDisk = &Kind{
+		Code: "member-disk", Severity: warning, Area: wire.AreaCluster,
+		Alert: "KeystewardDiskTooLow", Runbook: "a-disk-is-full",
+		When:  "a member has less than `--min-free-disk`, lost its data folder, or has a disk that hangs",
+		Notes: []string{"A [disk that hangs](../runbook.md#a-disk-hangs) fires `KeystewardDiskHangs` instead."},
+	}
+	MemberCheck = &Kind{
+		Code: "member-check", Severity: warning, Area: wire.AreaCluster,
+		Alert: "KeystewardNotReady", Runbook: remedyTable,
+		When: "a line of a member's `/readyz` that has no item of its own has failed for 30 seconds",
+	}
+)
+
+var memberReadiness = Check{
+	Kinds: []*Kind{
+		MemberSealed, MemberKEK, CertificateAuthority, MemberNetwork, MemberStarved,
+		MemberSlowDisk, MemberPeers, MemberDisk, MemberCheck,
+	},
+	Find: readinessItems,
+}
+
+// readinessItems returns an item for each failing check of a member's /readyz.
+func readinessItems(f *facts.Facts) (items []Item) {
+	for m, r := range f.Reachable() {
+		for name, detail := range r.Failing {
+			needsLeader := slices.Contains([]string{facts.LeaderCheck, "caught-up", "cluster"}, name)
+			followsFromNoLeader := f.Cluster.Leader == "" && needsLeader
+			if !followsFromNoLeader && !reportedElsewhere(r, name) {
+				items = append(items, readinessItem(m, name, detail))
+			}
+		}
+	}
+	return items
+}
+
+// reportedElsewhere reports whether a failing check is already covered by another item, so that
+// [readinessItem] need not report it.
+func reportedElsewhere(r facts.MemberReport, check string) bool {
+	switch check {
+	case node.CommitsCheck, facts.ClockCheck:
+		return true
+	case facts.PodsCheck:
+		return reviewsFail(r)
+	case facts.KeysCheck:
+		return r.Failing[facts.UnsealedCheck] != ""
+	case node.NetworkCheck:
+		return r.OtherGenesis != nil && r.OtherGenesis.Stops
+	case facts.ChainCheck:
+		return r.Failing[node.NetworkCheck] != "" || (r.OtherGenesis != nil && r.OtherGenesis.Stops)
+	}
+	return strings.HasPrefix(check, "tls-")
+}
+
+func readinessItem(m wire.MemberFigures, name, detail string) Item {
+	switch name {
+	case facts.UnsealedCheck:
+		return Item{
+			Kind: MemberSealed, Object: m.ID, Title: m.Name + " is sealed", Grace: electionGrace,
+			Text:   withReason("It cannot lead or sign", detail),
+			Action: "Make one of its key-encryption keys available.", Command: "keysteward seal verify",
+		}
+	case facts.KeysCheck:
+		return Item{
+			Kind:    MemberKEK,
+			Object:  m.ID,
+			Title:   m.Name + " cannot use a key-encryption key",
+			Grace:   memberGrace,
+			Text:    withReason("It works, but needs a usable key when it restarts", detail),
+			Action:  "Make the key available again. Until then, restart no node and change no key.",
+			Command: "keysteward seal verify",
+		}
+	case facts.AuthoritiesCheck:
+		return Item{
+			Kind:   CertificateAuthority,
+			Object: m.ID,
+			Title:  m.Name + " has an unsuitable certificate authority",
+			Text:   withReason("A new cluster would refuse its TLS files", detail),
+			Action: "Replace the files as docs/runbook.md#a-certificate-authority-is-unsuitable " +
+				"describes. The node reloads them.",
+		}
+	case node.NetworkCheck:
+		return Item{
+			Kind: MemberNetwork, Object: m.ID, Title: m.Name + " has the flags of another network",
+			Text: withReason("It signs, pays and hands out nothing", detail),
+			Action: "Restart it with the flags of the data's network. " +
+				"For another network, create a new cluster with empty volumes. " +
+				"Only if the record is wrong, correct it with keysteward cluster set-network.",
+		}
+	case facts.ChainCheck:
+		return learnedNetworkItem(m, detail)
+	case facts.ProcessorCheck:
+		return Item{
+			Kind: MemberStarved, Object: m.ID, Title: m.Name + " lacks processor time", Grace: memberGrace,
+			Text:   withReason("Its signatures can be late", detail),
+			Action: "Raise its CPU request, remove its CPU limit, or move other work off its machine.",
+		}
+	case facts.DiskSpeedCheck:
+		return Item{
+			Kind: MemberSlowDisk, Object: m.ID, Title: m.Name + " has a slow disk", Grace: memberGrace,
+			Text:   withReason("Signatures and elections that need it are late", detail),
+			Action: "Give it a faster volume, or move other work off its disk.",
+		}
+	case facts.PeersCheck:
+		return Item{
+			Kind: MemberPeers, Object: m.ID, Title: m.Name + " has an outdated --peers", Grace: electionGrace,
+			Text:   withReason("It could not find the cluster after the loss of its disk", detail),
+			Action: "Restart one member at a time, and only while the others are healthy.",
+		}
+	case facts.DiskCheck:
+		return Item{
+			Kind:   MemberDisk,
+			Object: m.ID,
+			Title:  m.Name + " has a disk problem",
+			Text:   withReason("It is not ready", detail),
+			Action: "Check the volume; if it is full, enlarge it or free space. Delete nothing in the data folder.",
+		}
+	}
+	return Item{
+		Kind: MemberCheck, Object: m.ID, Title: m.Name + " fails the check " + name, Grace: memberGrace,
+		Text: withReason("Its /readyz reports", detail), Action: "Read the node's log.",
+	}
+}
+
+func learnedNetworkItem(m wire.MemberFigures, detail string) Item {
+	return Item{
+		Kind: MemberNetwork, Object: m.ID, Title: m.Name + " has the parameters of another network",
+		Text: withReason("It signs, pays and hands out nothing", detail),
+		Action: "If only the genesis time differs, restart it. Otherwise correct its beacon nodes, delete " +
+			"network.json in its data folder, and restart it. After a reset of the network, create a new cluster.",
+	}
+}

@@ -1,0 +1,40 @@
+package checks
+
+import (
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/overview/internal/scope"
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+var RestoreUnconfirmed = &Kind{
+	Code: "restore-unconfirmed", Severity: critical, Area: wire.AreaCluster,
+	Alert: "KeystewardRestoreOpen", Runbook: "restore-a-backup",
+	When: "a restored backup is not confirmed",
+}
+
+var openRestore = Check{Kinds: []*Kind{RestoreUnconfirmed}, Find: restoreItems}
+
+func restoreItems(f *facts.Facts) []Item {
+	if !f.View.RestoreOpen() {
+		return nil
+	}
+	it := Item{
+		Kind:  RestoreUnconfirmed,
+		Title: "Restore is not confirmed",
+		Since: httpserver.Time(f.View.Meta().GetRestore().GetWallMs()),
+		Scope: scope.Everyone(),
+		Text:  "No keys are assigned, no deposits are made, and the remote signer signs nothing.",
+		Action: "Stop the old cluster and every validator with a keystore that the assignments " +
+			"do not list for it, then confirm. A key that signs in two places is slashed.",
+		Command: "keysteward restore status",
+	}
+	if f.Unused.Validators {
+		it.Action = "Stop the old cluster, then confirm."
+		it.Text = "Logical clouds do not change."
+	}
+	if f.Unused.Validators && f.Unused.Clouds {
+		it.Text = "The cluster has the state of a backup."
+	}
+	return []Item{it}
+}

@@ -1,0 +1,112 @@
+package checks
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/api/internal/signinhealth"
+	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/format"
+)
+
+var SignInFails = &Kind{
+	Code: "sign-in-fails", Severity: warning, Area: wire.AreaCluster,
+	Alert: "KeystewardSignInFails", Runbook: "people-cannot-sign-in",
+	When: "people cannot sign in with [OIDC](access.md#oidc) at some member, for a cause that is not theirs",
+	Notes: []string{
+		"Each member reads the provider's configuration every 30 seconds. " +
+			"The other causes are found when a person signs in.",
+		"An error that the provider sends through the browser raises no item, because any caller can forge it.",
+	},
+}
+
+// signInCause has the texts of the attention item for one cause.
+type signInCause struct {
+	cause                  signinhealth.Cause
+	title, action, command string
+}
+
+var signInCauses = []signInCause{
+	{
+		cause: signinhealth.Unreachable, title: "the identity provider is unreachable, or --oidc-issuer is wrong",
+		action: "Check the provider, --oidc-issuer, and the members' route, proxy and --oidc-ca-file.",
+	},
+	{
+		cause: signinhealth.WrongIssuer, title: "the identity provider names another issuer",
+		action: "Set --oidc-issuer to exactly the issuer that the provider names, with or without its final slash.",
+	},
+	{
+		cause: signinhealth.ClientRejected, title: "the identity provider rejects the client secret",
+		action: "The secret may have expired. " +
+			"Put a valid one into --oidc-client-secret-file, and check --oidc-client-id.",
+	},
+	{
+		cause: signinhealth.ExchangeFails, title: "the identity provider's token endpoint fails",
+		action: "Repair the provider, or the members' route to that endpoint.",
+	},
+	{
+		cause: signinhealth.InvalidToken, title: "the identity provider's ID tokens cannot be verified",
+		action: "Check the members' clocks, their route to the provider's keys, and --oidc-issuer.",
+	},
+	{
+		cause: signinhealth.UserInfoFails, title: "the identity provider's UserInfo fails",
+		action: "Repair that endpoint or the members' route to it, " +
+			"or let the provider put addresses and groups into its ID tokens.",
+	},
+	{
+		cause: signinhealth.AddressSuspended, title: "an address is suspended, and the identity provider gives none",
+		action: "Repair the provider's UserInfo, and sign in once. If it never works, " +
+			"replace each suspended address: run keysteward people suspend --subject SUBJECT, " +
+			"then keysteward people resume ADDRESS.",
+		command: "keysteward people list",
+	},
+}
+
+var signIns = Check{Kinds: []*Kind{SignInFails}, Find: signInItems}
+
+// signInItems returns at most one item. If several causes are present, it reports the one that a
+// sign-in meets first.
+func signInItems(f *facts.Facts) []Item {
+	if f.SignIn == nil {
+		return nil
+	}
+	failures := map[string]map[signinhealth.Cause]signinhealth.Failure{}
+	for id, r := range f.Reports {
+		if !r.Unreachable {
+			failures[id] = r.SignIn.Failures
+		}
+	}
+	failures[f.Status.NodeID] = f.SignIn.Failures
+	for _, cause := range signInCauses {
+		var names []string
+		var found []signinhealth.Failure
+		for _, m := range f.Cluster.Members {
+			if failure, fails := failures[m.ID][cause.cause]; fails {
+				names = append(names, m.Name)
+				found = append(found, failure)
+			}
+		}
+		if len(found) > 0 {
+			return []Item{cause.item(names, found)}
+		}
+	}
+	return nil
+}
+
+func (c signInCause) item(members []string, failures []signinhealth.Failure) Item {
+	first := slices.MinFunc(failures, func(a, b signinhealth.Failure) int { return a.Since.Compare(b.Since) })
+	last := slices.MaxFunc(failures, func(a, b signinhealth.Failure) int { return a.Last.Compare(b.Last) })
+	it := Item{
+		Kind: SignInFails, Title: "Sign-ins fail: " + c.title, Since: first.Since.Truncate(time.Second),
+		Text: "People whose session has ended get no new one from " + strings.Join(members, ", ") + ". " +
+			"The last failure was at " + format.Time(last.Last) + ": " + strings.TrimSuffix(last.Detail, ".") + ".",
+		Action: c.action, Command: c.command,
+	}
+	needsSignIn := slices.ContainsFunc(failures, func(f signinhealth.Failure) bool { return !f.Checked })
+	if needsSignIn && c.cause != signinhealth.AddressSuspended {
+		it.Action += " Then sign in once, which ends this item."
+	}
+	return it
+}

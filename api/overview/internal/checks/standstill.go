@@ -1,0 +1,76 @@
+package checks
+
+import (
+	"time"
+
+	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/overview/internal/scope"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/format"
+)
+
+var ChainWithoutBlocks = &Kind{
+	Code: "chain-without-blocks", Severity: warning, Area: wire.AreaKeys,
+	Alert: generalAlert, Runbook: "the-chain-has-no-blocks",
+	When: "a custom network has no recent blocks while " +
+		"keys wait for a check or because of a restore, or it has none an epoch after genesis",
+}
+
+// epochsAfterRestore is how long the remote signer may still refuse duties after a restore was
+// confirmed.
+const epochsAfterRestore = 3
+
+var chainStandstill = Check{Kinds: []*Kind{ChainWithoutBlocks}, Find: standstillItems}
+
+// standstillItems says that the chain has no blocks, if the cluster's own keys may be the reason.
+func standstillItems(f *facts.Facts) []Item {
+	if f.Standstill == nil {
+		return nil
+	}
+	neverStarted := f.Standstill.Head == 0 && f.Standstill.Overdue
+	confirmed := time.UnixMilli(f.View.Meta().GetRestore().GetConfirmedWallMs())
+	signerWaits := f.View.RestoreOpen() || f.At.Before(confirmed.Add(epochsAfterRestore*f.Epoch))
+	if !neverStarted && f.UncheckedKeys == 0 && !signerWaits {
+		return nil
+	}
+	const adviceCompareNodes = "Compare with another beacon node, because yours may be stuck. " +
+		"If the blocks must come from these keys, make sure that no other validator has them: " +
+		"a key that signs in two places is slashed. Then "
+	it := Item{
+		Kind: ChainWithoutBlocks, Scope: scope.Everyone(), Title: "The chain has no blocks",
+		Text: withReason("Genesis was at "+f.Genesis.UTC().Format(ForkTimeLayout), f.Standstill.String()),
+		Action: "Check that the validators of the genesis state run, " +
+			"and that the beacon node has peers and an execution client. A client that now " +
+			"imports the file of allocate --slashing-protection cannot attest: see the runbook.",
+	}
+	switch {
+	case f.View.RestoreOpen():
+		it.Text = withReason("The restore cannot be checked for keys that sign elsewhere", f.Standstill.String())
+		it.Action = adviceCompareNodes + "run keysteward restore confirm with --without-chain-check."
+	case f.UncheckedKeys > 0:
+		it.Text = withReason(
+			"The check for activity of "+format.Plural(f.UncheckedKeys, "key")+" in quarantine cannot end",
+			f.Standstill.String())
+		it.Action = adviceCompareNodes + "repeat keysteward keys confirm-stopped with --without-chain-check."
+	case f.Standstill.Head > 0:
+		it.Text = withReason("The restore was just confirmed", f.Standstill.String())
+		it.Action = "If the blocks must come from this cluster's keys, wait: " +
+			"they sign within three epochs of the confirmation. " +
+			"Otherwise compare with another beacon node, because yours may be stuck."
+	}
+	return []Item{it}
+}
+
+// findStandstill explains items by a chain that produces no blocks. That is only a guess, because
+// beacon nodes that are all stuck look the same.
+func findStandstill(f *causeFacts) explainer {
+	if f.list.First(ChainWithoutBlocks) == nil {
+		return nil
+	}
+	return func(it *Item) explanation {
+		if it.Kind == BeaconNode && it.Reason != reasonBehind {
+			return explanation{}
+		}
+		return explanation{sentence: "The chain itself may have no blocks: compare with another beacon node."}
+	}
+}

@@ -1,0 +1,76 @@
+package checks
+
+// table lists every check. Its order matters only within a kind: of more than [MaxPerCode] items,
+// the first are listed.
+var table = []*Check{
+	// The cluster and its members.
+	&missingLeader,
+	&stalledCommits,
+	&laggingMembers,
+	&unreachableMembers,
+	&memberClocks,
+	&memberReadiness,
+	&scheduledBackups,
+	&openRestore,
+	&disputesOfRestore,
+
+	// Credentials.
+	&memberCertificates,
+	&callerCertificates,
+	&expiringTokens,
+	&tokenReviews,
+	&ignoredEntries,
+	&broadGrants,
+	&signIns,
+
+	// Deposits and exits.
+	&pendingDeposits,
+	&seedSearch,
+	&blsCredentials,
+	&ignoredStakeChanges,
+	&lateExits,
+	&exitLimits,
+	&refusedExits,
+
+	// Keys and their holders.
+	&unconfirmedKeys,
+	&unplacedKeys,
+	&paidAfterRetirement,
+	&retiredKeys,
+	&slashedKeys,
+	&manyKeysElsewhere,
+	&signedInQuarantine,
+	&pausedSigning,
+	&liftedBans,
+	&unprovenQuarantines,
+	&waitingPods,
+
+	// The remote signer, its clients and their duties.
+	&signingConflicts,
+	&refusedSignatures,
+	&voteConfirmation,
+	&unverifiedVotes,
+	&poolCoverage,
+	&podFaults,
+	&silentKeys,
+	&missedDuties,
+	&mispaidBlocks,
+	&failedProposals,
+	&outdatedClients,
+	&clientSettings,
+
+	// The beacon chain.
+	&beaconNodes,
+	&unreadableDuties,
+	&chainOutlook,
+	&gloasReadiness,
+	&chainStandstill,
+	&otherGenesis,
+	&waitingSources,
+	&keystoreSources,
+
+	// Logical clouds.
+	&cloudProblems,
+	&kubernetesClusters,
+	&suspendedIdentities,
+}

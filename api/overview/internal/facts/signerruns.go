@@ -1,0 +1,48 @@
+package facts
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+// HoursOfDay is how many hours of counts are kept and shown.
+const HoursOfDay = 24
+
+// maxRuns limits the runs that members relay to each other. The newest are kept.
+const maxRuns = 48
+
+// SignerRun has the signing requests that a member has counted during one run of its process.
+// Members relay each other's runs, so that the counts survive a restart unless all members restart
+// together.
+type SignerRun struct {
+	Member  string    `json:"member"`
+	Started time.Time `json:"started"`
+	// At is when the process reported these hours, by its own clock.
+	At    time.Time       `json:"at"`
+	Hours []wire.DutyHour `json:"hours,omitempty"`
+}
+
+// MergeRuns returns the latest state of each run of the last day, oldest first.
+func MergeRuns(reports map[string]MemberReport, now time.Time) []SignerRun {
+	type id struct {
+		member  string
+		started int64
+	}
+	latest := make(map[id]SignerRun)
+	for _, r := range reports {
+		for _, run := range r.Runs {
+			key := id{run.Member, run.Started.UnixNano()}
+			if now.Sub(run.At) < HoursOfDay*time.Hour && !run.At.Before(latest[key].At) {
+				latest[key] = run
+			}
+		}
+	}
+	runs := slices.SortedFunc(maps.Values(latest), func(a, b SignerRun) int {
+		return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Member, b.Member))
+	})
+	return runs[max(0, len(runs)-maxRuns):]
+}

@@ -1,0 +1,103 @@
+package health
+
+import (
+	"fmt"
+
+	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/format"
+)
+
+// healthFromResults returns the health that the results alone imply.
+func (e *Evaluator) healthFromResults(r facts.KeyResults) wire.Health {
+	n := r.Count
+	unknown := n[facts.OutcomeNeverSigned] + n[facts.OutcomeUnseen]
+	switch {
+	case r.Keys() == 0:
+		return wire.Health{State: wire.HealthStateIdle, Reason: "It has no keys in use."}
+	case n[facts.OutcomePaused] > 0 && n[facts.OutcomePaused]+n[facts.OutcomeExited] == r.Keys():
+		return e.pausedHealth(r.Pause)
+	case n[facts.OutcomeMissing] > 0 && n[facts.OutcomeAttesting]+n[facts.OutcomeUnseen] == 0:
+		return wire.Health{
+			State: wire.HealthStateFailing, Since: r.LastMiss,
+			Reason: outcomeSentence(r, facts.OutcomeMissing),
+		}
+	case n[facts.OutcomeMissing] > 0:
+		return wire.Health{
+			State: wire.HealthStateDegraded, Since: r.FirstMiss,
+			Reason: outcomeSentence(r, facts.OutcomeMissing),
+		}
+	case n[facts.OutcomePaused] > 0:
+		return wire.Health{
+			State:  wire.HealthStateDegraded,
+			Since:  e.pausedHealth(r.Pause).Since,
+			Reason: outcomeSentence(r, facts.OutcomePaused),
+		}
+	case unknown > 0:
+		return wire.Health{State: wire.HealthStateUnknown, Reason: e.whyUnknown(r)}
+	case n[facts.OutcomeAttesting] > 0:
+		return wire.Health{
+			State:  wire.HealthStateWorking,
+			Reason: outcomeSentence(r, facts.OutcomeAttesting) + e.missingChainText(),
+		}
+	case e.At.Before(e.Genesis):
+		return wire.Health{
+			State:  wire.HealthStateWaiting,
+			Reason: "The chain starts at " + format.Time(e.Genesis) + ".",
+		}
+	case n[facts.OutcomeStarting] > 0:
+		return wire.Health{State: wire.HealthStateWaiting, Reason: outcomeSentence(r, facts.OutcomeStarting)}
+	case n[facts.OutcomeNotActive] > 0:
+		return wire.Health{State: wire.HealthStateWaiting, Reason: outcomeSentence(r, facts.OutcomeNotActive)}
+	}
+	return wire.Health{State: wire.HealthStateIdle, Reason: outcomeSentence(r, facts.OutcomeExited)}
+}
+
+// missingChainText returns a sentence if the cluster should see duties on the chain, but does not.
+func (e *Evaluator) missingChainText() string {
+	if e.ReadsChain() || (e.Chain == nil && len(e.sources.ChainEpochs()) == 0) {
+		return ""
+	}
+	return " Only signatures are known: the cluster does not see whether they reach the chain."
+}
+
+const notCaughtUp = "This node has not caught up with the leader."
+
+func (e *Evaluator) whyUnknown(r facts.KeyResults) string {
+	switch {
+	case r.Count[facts.OutcomeUnseen] == 0:
+		return outcomeSentence(r, facts.OutcomeNeverSigned) +
+			" The cluster sees no duties on the chain, so it cannot tell whether any are missed."
+	case e.StateLags:
+		return notCaughtUp
+	case e.ReadsChain():
+		return outcomeSentence(r, facts.OutcomeUnseen) + " The cluster does not see what is signed with keystores."
+	}
+	return outcomeSentence(r, facts.OutcomeUnseen) +
+		" The cluster sees what is signed with keystores only through a beacon node."
+}
+
+// outcomePhrases has the singular and the plural for each outcome.
+var outcomePhrases = [facts.NumOutcomes][2]string{
+	facts.OutcomeAttesting:   {"attests", "attest"},
+	facts.OutcomeMissing:     {"misses duties", "miss duties"},
+	facts.OutcomePaused:      {"is paused", "are paused"},
+	facts.OutcomeNeverSigned: {"has never attested", "have never attested"},
+	facts.OutcomeUnseen:      {"has no known results", "have no known results"},
+	facts.OutcomeStarting:    {"has yet to attest", "have yet to attest"},
+	facts.OutcomeNotActive:   {"waits for activation", "wait for activation"},
+	facts.OutcomeExited:      {"has exited", "have exited"},
+}
+
+func outcomeSentence(r facts.KeyResults, o facts.KeyOutcome) string {
+	n := r.Count[o]
+	switch {
+	case r.Keys() == 1:
+		return "Its validator " + outcomePhrases[o][0] + "."
+	case n == r.Keys() && n == 2:
+		return "Both validators " + outcomePhrases[o][1] + "."
+	case n == r.Keys():
+		return fmt.Sprintf("All %d validators %s.", n, outcomePhrases[o][1])
+	}
+	return fmt.Sprintf("%d of %s %s.", n, format.Plural(r.Keys(), "validator"), outcomePhrases[o][min(n-1, 1)])
+}
