@@ -164,13 +164,17 @@ func (b *Builder) leaderSpans(from, now time.Time) (spans []wire.LeaderSpan) {
 // markForgotten marks the unknown cells from before this node's start, as far as the row then had
 // its keys, and this node would have known their results.
 func (b *Builder) markForgotten(r *wire.EpochRow, pubkey []byte) {
+	started := b.sources.Started()
+	if started.IsZero() {
+		return
+	}
 	u := b.userOfRow(r.Object, pubkey)
 	if u.Since.IsZero() || (!u.Remote && len(b.chain) == 0) {
 		return
 	}
 	for i := range r.Cells {
 		start := b.clock.Start(b.first + int64(i))
-		wasAway := start.After(u.Since) && start.Before(b.sources.Started())
+		wasAway := start.After(u.Since) && start.Before(started)
 		r.Cells[i].Forgotten = wasAway && r.Cells[i].State == wire.EpochStateUnknown
 	}
 }
