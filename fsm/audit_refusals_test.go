@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -99,21 +100,24 @@ func TestAuditTextOfRefusalsDependsOnTheLevel(t *testing.T) {
 		},
 		2: {"fence-outdated fence=8 pod=ns/a current=2", `left-out=1 nothing-to-release pod="ns/b c"`},
 	} {
-		r := &replica{StateMachine: New(), t: t, term: 1}
-		r.ok(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c"})
-		r.ok(&fsmpb.RaiseFeatureLevel{Level: level})
-		r.ok(&fsmpb.InstallKeyring{Sealed: []byte("keyring")})
-		r.importNew(pubkey(1))
-		r.confirm(pubkey(1), 0)
-		r.ask("a", "1", 1)
-		before := r.View().AuditHead().Seq
-		r.refused(StaleFence, &fsmpb.Release{Namespace: "ns", Pod: "a", Fence: 8})
-		r.refused(StaleFence, &fsmpb.Release{Namespace: "ns", Pod: "a", Fence: 8})
-		r.refused(NotFound, &fsmpb.Release{Namespace: "ns", Pod: "b c", Fence: 8})
-		var got []string
-		for _, record := range records(r.View(), before) {
-			got = append(got, record.Detail)
-		}
-		require.Equal(t, want, got, "level %d", level)
+		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
+			t.Parallel()
+			r := &replica{StateMachine: New(), t: t, term: 1}
+			r.ok(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c"})
+			r.ok(&fsmpb.RaiseFeatureLevel{Level: level})
+			r.ok(&fsmpb.InstallKeyring{Sealed: []byte("keyring")})
+			r.importNew(pubkey(1))
+			r.confirm(pubkey(1), 0)
+			r.ask("a", "1", 1)
+			before := r.View().AuditHead().Seq
+			r.refused(StaleFence, &fsmpb.Release{Namespace: "ns", Pod: "a", Fence: 8})
+			r.refused(StaleFence, &fsmpb.Release{Namespace: "ns", Pod: "a", Fence: 8})
+			r.refused(NotFound, &fsmpb.Release{Namespace: "ns", Pod: "b c", Fence: 8})
+			var got []string
+			for _, record := range records(r.View(), before) {
+				got = append(got, record.Detail)
+			}
+			require.Equal(t, want, got)
+		})
 	}
 }

@@ -120,9 +120,7 @@ func TestCertificateMustBeComplete(t *testing.T) {
 	} {
 		o := r.seen(fsmpb.CertificateObservation_KIND_ISSUED, "p", "c", "r")
 		spoil(o)
-		before := digestWithoutAudit(r.View())
-		require.ErrorIs(t, r.do(observations(o)).Err(), Refused(Invalid), name)
-		require.Equal(t, before, digestWithoutAudit(r.View()), name)
+		r.refusedIn(t, name, Invalid, observations(o))
 	}
 }
 
@@ -131,31 +129,34 @@ func TestCSRIsDeniedOrFails(t *testing.T) {
 	for _, kind := range []fsmpb.CertificateObservation_Kind{
 		fsmpb.CertificateObservation_KIND_DENIED, fsmpb.CertificateObservation_KIND_FAILED,
 	} {
-		r := newReplica(t)
-		r.describe("p", "c", "r", "s")
-		g := r.act(instantiate, "p", "c").GetGeneration()
-		r.giveKey("p", "c", "r", "s")
-		r.refused(StaleGeneration, &fsmpb.DiscloseKubeconfig{
-			Project: "p", Cloud: "c", Generation: g, References: []string{"r"},
-		})
-		o := r.seen(kind, "p", "c", "r")
-		o.Code = "denied"
-		o.Detail = "by policy"
-		r.ok(observations(o))
-		require.Equal(t, "InstantiateFailed", r.state("p", "c"))
-		require.Equal(t, "by policy", r.View().Certificate("p", "c", "r").GetDetail())
-		r.see(fsmpb.CertificateObservation_KIND_ISSUED, "p", "c", "s")
-		r.ok(&fsmpb.DiscloseKubeconfig{Project: "p", Cloud: "c", Generation: g, References: []string{"s"}})
-		r.refused(StaleGeneration, &fsmpb.DiscloseKubeconfig{
-			Project: "p", Cloud: "c", Generation: g, References: []string{"s", "r"},
-		})
-		r.refused(Invalid, &fsmpb.DiscloseKubeconfig{Project: "p", Cloud: "c", Generation: g})
-		r.act(terminate, "p", "c")
-		r.refused(StaleGeneration, &fsmpb.DiscloseKubeconfig{
-			Project: "p", Cloud: "c", Generation: g, References: []string{"s"},
-		})
-		r.refused(NotFound, &fsmpb.DiscloseKubeconfig{
-			Project: "p", Cloud: "d", Generation: g, References: []string{"s"},
+		t.Run(kind.String(), func(t *testing.T) {
+			t.Parallel()
+			r := newReplica(t)
+			r.describe("p", "c", "r", "s")
+			g := r.act(instantiate, "p", "c").GetGeneration()
+			r.giveKey("p", "c", "r", "s")
+			r.refused(StaleGeneration, &fsmpb.DiscloseKubeconfig{
+				Project: "p", Cloud: "c", Generation: g, References: []string{"r"},
+			})
+			o := r.seen(kind, "p", "c", "r")
+			o.Code = "denied"
+			o.Detail = "by policy"
+			r.ok(observations(o))
+			require.Equal(t, "InstantiateFailed", r.state("p", "c"))
+			require.Equal(t, "by policy", r.View().Certificate("p", "c", "r").GetDetail())
+			r.see(fsmpb.CertificateObservation_KIND_ISSUED, "p", "c", "s")
+			r.ok(&fsmpb.DiscloseKubeconfig{Project: "p", Cloud: "c", Generation: g, References: []string{"s"}})
+			r.refused(StaleGeneration, &fsmpb.DiscloseKubeconfig{
+				Project: "p", Cloud: "c", Generation: g, References: []string{"s", "r"},
+			})
+			r.refused(Invalid, &fsmpb.DiscloseKubeconfig{Project: "p", Cloud: "c", Generation: g})
+			r.act(terminate, "p", "c")
+			r.refused(StaleGeneration, &fsmpb.DiscloseKubeconfig{
+				Project: "p", Cloud: "c", Generation: g, References: []string{"s"},
+			})
+			r.refused(NotFound, &fsmpb.DiscloseKubeconfig{
+				Project: "p", Cloud: "d", Generation: g, References: []string{"s"},
+			})
 		})
 	}
 }

@@ -50,13 +50,16 @@ func (r *replica) removeWithRemark(reference string) {
 func TestCloudKeepsRemovalRemarkUntilTheNextAction(t *testing.T) {
 	t.Parallel()
 	for _, next := range []fsmpb.ActOnCloud_Action{update, rotateKey, terminate} {
-		r := inTwoClusters(t)
-		r.ok(&fsmpb.DeleteObject{Object: testReference("p", "c", "s")})
-		r.act(update, "p", "c")
-		r.removeWithRemark("s")
-		require.Equal(t, []string{"kept"}, r.View().Certificate("p", "c", "s").GetRemarks())
-		r.ok(&fsmpb.DeleteObject{Object: testCluster("cp", "lost")})
-		r.act(next, "p", "c")
-		require.Nil(t, r.View().Certificate("p", "c", "s"), next)
+		t.Run(next.String(), func(t *testing.T) {
+			t.Parallel()
+			r := inTwoClusters(t)
+			r.ok(&fsmpb.DeleteObject{Object: testReference("p", "c", "s")})
+			r.act(update, "p", "c")
+			r.removeWithRemark("s")
+			require.Equal(t, []string{"kept"}, r.View().Certificate("p", "c", "s").GetRemarks())
+			r.ok(&fsmpb.DeleteObject{Object: testCluster("cp", "lost")})
+			r.act(next, "p", "c")
+			require.Nil(t, r.View().Certificate("p", "c", "s"), next)
+		})
 	}
 }

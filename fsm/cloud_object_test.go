@@ -124,9 +124,7 @@ func TestInvalidCloudObjectsAreRefused(t *testing.T) {
 			Project: "p", Metadata: named("x"), User: "u",
 		}}}},
 	} {
-		before := digestWithoutAudit(r.View())
-		require.ErrorIs(t, r.do(&fsmpb.PutObject{Object: x.object}).Err(), Refused(x.code), name)
-		require.Equal(t, before, digestWithoutAudit(r.View()), name)
+		r.refusedIn(t, name, x.code, &fsmpb.PutObject{Object: x.object})
 	}
 }
 

@@ -116,8 +116,7 @@ func TestAdvanceNonceNeedsOneResumeEachTime(t *testing.T) {
 			NotFound, &fsmpb.AdvanceNonce{ChainId: 2, Account: testAccount(2).GetAddress(), From: 5, To: 6},
 		},
 	} {
-		t.Log(name)
-		r.refused(x.code, x.c)
+		r.refusedIn(t, name, x.code, x.c)
 	}
 	r.ok(advance(5, 7))
 	r.refused(StaleNonce, advance(5, 7)) // a late repeat
@@ -219,61 +218,64 @@ func TestLostDepositStopsItsAccount(t *testing.T) {
 
 func TestThirdPartyDepositRetiresTheKey(t *testing.T) {
 	t.Parallel()
-	r, keys := planned(t, 3)
-	r.sign(keys[0])
-	r.observe(foreign, keys[0], keys[1], pubkey(99))
-	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_SIGNED, r.View().Deposit(keys[0]).GetState(),
-		"its bytes may be anywhere")
-	k := r.View().Key(keys[1])
-	require.Equal(t, fsmpb.KeyState_KEY_STATE_RETIRED, k.GetState())
-	require.Equal(t, RetiredForeign, k.GetRetiredReason())
-	require.Equal(t, "seen", k.GetRetiredDetail())
-	require.Nil(t, r.View().Deposit(keys[1]))
-	require.Contains(t, r.actions(), "key.retire by tester")
-	request := r.View().Request("ns", "a")
-	require.EqualValues(t, 3, request.GetWant())
-	require.Equal(t, [][]byte{keys[0], keys[2]}, request.GetReserved())
-	require.Equal(t, 1, r.View().Shortfall(), "the request lacks a key")
+	t.Run("unless its own deposit is signed", func(t *testing.T) {
+		t.Parallel()
+		r, keys := planned(t, 3)
+		r.sign(keys[0])
+		r.observe(foreign, keys[0], keys[1], pubkey(99))
+		require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_SIGNED, r.View().Deposit(keys[0]).GetState(),
+			"its bytes may be anywhere")
+		k := r.View().Key(keys[1])
+		require.Equal(t, fsmpb.KeyState_KEY_STATE_RETIRED, k.GetState())
+		require.Equal(t, RetiredForeign, k.GetRetiredReason())
+		require.Equal(t, "seen", k.GetRetiredDetail())
+		require.Nil(t, r.View().Deposit(keys[1]))
+		require.Contains(t, r.actions(), "key.retire by tester")
+		request := r.View().Request("ns", "a")
+		require.EqualValues(t, 3, request.GetWant())
+		require.Equal(t, [][]byte{keys[0], keys[2]}, request.GetReserved())
+		require.Equal(t, 1, r.View().Shortfall(), "the request lacks a key")
 
-	r.generate(1)
-	require.Equal(t, 0, r.View().Shortfall())
-	r.sign(r.toSign()...)
-	r.finish(r.View().Request("ns", "a").GetReserved()...)
-	held := r.View().Allocation("ns", "a").GetKeys()
-	require.Len(t, held, 3)
-	require.False(t, slices.ContainsFunc(held, func(b []byte) bool { return bytes.Equal(b, keys[1]) }))
+		r.generate(1)
+		require.Equal(t, 0, r.View().Shortfall())
+		r.sign(r.toSign()...)
+		r.finish(r.View().Request("ns", "a").GetReserved()...)
+		held := r.View().Allocation("ns", "a").GetKeys()
+		require.Len(t, held, 3)
+		require.False(t, slices.ContainsFunc(held, func(b []byte) bool { return bytes.Equal(b, keys[1]) }))
 
-	before := digest(r.View())
-	r.observe(foreign, keys...)
-	require.Equal(t, before, digest(r.View()), "late, or about keys that are paid for")
-}
-
-// The request gets a key of the pool if there is one, and is granted at once if that was the
-// last one missing.
-func TestThirdPartyDepositGivesTheRequestAFreeKey(t *testing.T) {
-	t.Parallel()
-	r, keys := planned(t, 1)
-	r.generate(1)
-	r.observe(foreign, keys[0])
-	require.Equal(t, [][]byte{pubkey(1)}, r.View().Request("ns", "a").GetReserved(), "a spare key")
-	r.withdraw("a")
-	freeKeys := r.addFreeKeys(1)
-	require.Equal(t, freeKeys, r.ask("b", "1", 1).Allocation.GetKeys())
-}
-
-// The lost deposit stays on record, because it explains what happened to its nonce.
-func TestThirdPartyDepositAfterALostDeposit(t *testing.T) {
-	t.Parallel()
-	r, key := at(t, fsmpb.DepositState_DEPOSIT_STATE_SENT)
-	r.observe(lost, key)
-	r.observe(foreign, key)
-	require.Equal(t, fsmpb.KeyState_KEY_STATE_RETIRED, r.View().Key(key).GetState())
-	require.Len(t, r.View().Deposit(key).GetLosses(), 1)
-	require.Empty(t, r.toSign())
-	r.refused(NotPlanned, &fsmpb.SignDeposits{
-		ChainId: 1, Account: testAccount(1).GetAddress(), Deposits: []*fsmpb.SignedDeposit{signed(6, key)},
+		before := digest(r.View())
+		r.observe(foreign, keys...)
+		require.Equal(t, before, digest(r.View()), "late, or about keys that are paid for")
 	})
-	r.generate(1)
-	r.pay()
-	require.NotEqual(t, [][]byte{key}, r.View().Allocation("ns", "a").GetKeys())
+
+	// The request gets a key of the pool if there is one, and is granted at once if that was the
+	// last one missing.
+	t.Run("the request gets another key", func(t *testing.T) {
+		t.Parallel()
+		r, keys := planned(t, 1)
+		r.generate(1)
+		r.observe(foreign, keys[0])
+		require.Equal(t, [][]byte{pubkey(1)}, r.View().Request("ns", "a").GetReserved(), "a spare key")
+		r.withdraw("a")
+		freeKeys := r.addFreeKeys(1)
+		require.Equal(t, freeKeys, r.ask("b", "1", 1).Allocation.GetKeys())
+	})
+
+	// The lost deposit stays on record, because it explains what happened to its nonce.
+	t.Run("after a lost deposit", func(t *testing.T) {
+		t.Parallel()
+		r, key := at(t, fsmpb.DepositState_DEPOSIT_STATE_SENT)
+		r.observe(lost, key)
+		r.observe(foreign, key)
+		require.Equal(t, fsmpb.KeyState_KEY_STATE_RETIRED, r.View().Key(key).GetState())
+		require.Len(t, r.View().Deposit(key).GetLosses(), 1)
+		require.Empty(t, r.toSign())
+		r.refused(NotPlanned, &fsmpb.SignDeposits{
+			ChainId: 1, Account: testAccount(1).GetAddress(), Deposits: []*fsmpb.SignedDeposit{signed(6, key)},
+		})
+		r.generate(1)
+		r.pay()
+		require.NotEqual(t, [][]byte{key}, r.View().Allocation("ns", "a").GetKeys())
+	})
 }

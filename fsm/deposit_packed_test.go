@@ -143,7 +143,10 @@ func TestPackedDepositNeedsTheCanonicalEncoding(t *testing.T) {
 		"a long length":     append(bytes.Clone(encoded), 5<<3|2, 0x81, 0, 9),
 		"a damaged attempt": append(bytes.Clone(encoded), 9<<3|2, 1, 0xff),
 	} {
-		require.Nil(t, packEncodedDeposit(other), name)
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			require.Nil(t, packEncodedDeposit(other))
+		})
 	}
 }
 

@@ -73,8 +73,7 @@ func TestInvalidReplacementIsRefused(t *testing.T) {
 		"no such key":    {NotPending, &fsmpb.ReplaceDeposit{Pubkey: pubkey(99), Attempt: replacement(second)}},
 		"no key":         {NotPending, &fsmpb.ReplaceDeposit{Attempt: replacement(second)}},
 	} {
-		t.Log(name)
-		r.refused(x.code, x.c)
+		r.refusedIn(t, name, x.code, x.c)
 	}
 	for range MaxAttempts - 2 {
 		second = replacement(second)

@@ -98,40 +98,43 @@ func TestInvalidStakeChangeIsRefused(t *testing.T) {
 func TestStakeChangeVerdictsAndFrontRunsNeedLevel5(t *testing.T) {
 	t.Parallel()
 	for _, level := range []uint32{4, 5} {
-		r := &replica{StateMachine: New(), t: t, term: 1}
-		r.ok(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c"})
-		r.ok(&fsmpb.RaiseFeatureLevel{Level: level})
-		r.ok(&fsmpb.InstallKeyring{Sealed: []byte("keyring")})
-		r.ok(&fsmpb.InstallSeed{Sealed: ciphertextUnder(1, "sealed"), Fingerprint: "f"})
-		r.ok(&fsmpb.OpenAccount{Account: testAccount(1)})
-		key := r.unused(1)[0]
-		plan := topUp("a", key, 1)
-		attempt := signed(6, key).GetAttempt()
-		plan.Earlier = &fsmpb.PendingWithdrawals{Gwei: 1}
-		r.ok(plan)
-		r.ok(&fsmpb.SignStakeChange{Id: "a", Attempt: attempt})
-		r.ok(&fsmpb.FinishStakeChange{
-			Id:      "a",
-			From:    fsmpb.StakeChange_STATE_PENDING,
-			To:      fsmpb.StakeChange_STATE_FINAL,
-			TxHash:  attempt.GetTxHash(),
-			Verdict: fsmpb.Verdict_VERDICT_AWAITED,
+		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
+			t.Parallel()
+			r := &replica{StateMachine: New(), t: t, term: 1}
+			r.ok(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c"})
+			r.ok(&fsmpb.RaiseFeatureLevel{Level: level})
+			r.ok(&fsmpb.InstallKeyring{Sealed: []byte("keyring")})
+			r.ok(&fsmpb.InstallSeed{Sealed: ciphertextUnder(1, "sealed"), Fingerprint: "f"})
+			r.ok(&fsmpb.OpenAccount{Account: testAccount(1)})
+			key := r.unused(1)[0]
+			plan := topUp("a", key, 1)
+			attempt := signed(6, key).GetAttempt()
+			plan.Earlier = &fsmpb.PendingWithdrawals{Gwei: 1}
+			r.ok(plan)
+			r.ok(&fsmpb.SignStakeChange{Id: "a", Attempt: attempt})
+			r.ok(&fsmpb.FinishStakeChange{
+				Id:      "a",
+				From:    fsmpb.StakeChange_STATE_PENDING,
+				To:      fsmpb.StakeChange_STATE_FINAL,
+				TxHash:  attempt.GetTxHash(),
+				Verdict: fsmpb.Verdict_VERDICT_AWAITED,
+			})
+			verdict := &fsmpb.FinishStakeChange{
+				Id:      "a",
+				From:    fsmpb.StakeChange_STATE_FINAL,
+				Verdict: fsmpb.Verdict_VERDICT_ACCEPTED,
+			}
+			frontRun := &fsmpb.RetireKeys{Pubkeys: [][]byte{key}, Reason: RetiredForeign, Detail: FrontRun}
+			require.Equal(t, level == 5, r.View().StakeChange("a").GetEarlier() != nil)
+			if level == 5 {
+				r.ok(verdict)
+				r.ok(frontRun)
+			} else {
+				r.refused(Invalid, frontRun)
+			}
+			verdict.Verdict = fsmpb.Verdict_VERDICT_IGNORED
+			r.refused(WrongState, verdict)
+			require.Equal(t, level == 5, r.View().Account(1, testAccount(1).GetAddress()).GetStop() != nil)
 		})
-		verdict := &fsmpb.FinishStakeChange{
-			Id:      "a",
-			From:    fsmpb.StakeChange_STATE_FINAL,
-			Verdict: fsmpb.Verdict_VERDICT_ACCEPTED,
-		}
-		frontRun := &fsmpb.RetireKeys{Pubkeys: [][]byte{key}, Reason: RetiredForeign, Detail: FrontRun}
-		require.Equal(t, level == 5, r.View().StakeChange("a").GetEarlier() != nil)
-		if level == 5 {
-			r.ok(verdict)
-			r.ok(frontRun)
-		} else {
-			r.refused(Invalid, frontRun)
-		}
-		verdict.Verdict = fsmpb.Verdict_VERDICT_IGNORED
-		r.refused(WrongState, verdict)
-		require.Equal(t, level == 5, r.View().Account(1, testAccount(1).GetAddress()).GetStop() != nil)
 	}
 }

@@ -44,8 +44,7 @@ func TestGenerateKeysNeedsTheNextIndexes(t *testing.T) {
 		"short":       {Invalid, &fsmpb.GenerateKeys{FirstIndex: 2, Pubkeys: [][]byte{pubkey(2), pubkey(3)[1:]}}},
 		"empty":       {Invalid, &fsmpb.GenerateKeys{FirstIndex: 2, Pubkeys: [][]byte{{}}}},
 	} {
-		t.Log(name)
-		r.refused(x.code, x.c)
+		r.refusedIn(t, name, x.code, x.c)
 	}
 	bare := &replica{StateMachine: New(), t: t, term: 1}
 	bare.ok(&fsmpb.BeginSession{})
@@ -116,8 +115,7 @@ func TestSignDepositsRefusesDoubleDepositAndBadNonce(t *testing.T) {
 		},
 		"command far too big": {Invalid, odd(func(a *fsmpb.Attempt) { a.Raw = make([]byte, maxCommand) })},
 	} {
-		t.Log(name)
-		r.refused(x.code, x.c)
+		r.refusedIn(t, name, x.code, x.c)
 	}
 	r.sign(keys[1], keys[2])
 }
@@ -290,10 +288,9 @@ func TestOpenAccountRecordsChainAndNonceOnce(t *testing.T) {
 			a.NextNonce = 1<<64 - 1
 		}},
 	} {
-		t.Log(name)
 		a := testAccount(1)
 		x.change(a)
-		r.refused(x.code, &fsmpb.OpenAccount{Account: a})
+		r.refusedIn(t, name, x.code, &fsmpb.OpenAccount{Account: a})
 	}
 	r.refused(Invalid, &fsmpb.OpenAccount{})
 	more := testAccount(1)

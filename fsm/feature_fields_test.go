@@ -110,11 +110,14 @@ func TestFieldsNeedTheirFeatureLevel(t *testing.T) {
 		SafeguardLevel: &fsmpb.ResumeSigning{Targets: targets(AllTarget(), PodInPoolTarget(testPod("a", "1"), "a"))},
 		HoldLevel:      &fsmpb.ConfirmRestore{HoldDeposits: true},
 	} {
-		below := newReplicaAt(t, level-1)
-		require.ErrorIs(t, below.View().Accepts(command(1, 1, body)), Refused(FeatureRefused), "%v", body)
-		require.NoError(t, newReplicaAt(t, level).View().Accepts(command(1, 1, body)), "%v", body)
-		if level >= SafeguardLevel {
-			below.refused(FeatureRefused, body)
-		}
+		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
+			t.Parallel()
+			below := newReplicaAt(t, level-1)
+			require.ErrorIs(t, below.View().Accepts(command(1, 1, body)), Refused(FeatureRefused), "%v", body)
+			require.NoError(t, newReplicaAt(t, level).View().Accepts(command(1, 1, body)), "%v", body)
+			if level >= SafeguardLevel {
+				below.refused(FeatureRefused, body)
+			}
+		})
 	}
 }

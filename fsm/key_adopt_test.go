@@ -78,35 +78,38 @@ func TestAdoptedKeysAreQuarantined(t *testing.T) {
 	require.Empty(t, r.toSign())
 }
 
-// A generated key without a signed deposit is adopted, and its request gets another key. A key
-// whose deposit the cluster has signed is not adopted.
-func TestAdoptionTakesOnlyKeysWithoutASignedDeposit(t *testing.T) {
+func TestAdoptionOfKnownKeys(t *testing.T) {
 	t.Parallel()
-	r := newReplica(t)
-	r.ask("a", "1", 3)
-	r.generate(4)
-	r.sign(pubkey(0))
-	r.ok(search(0, 30, true, 0, 1, 3))
-	require.Equal(t, fsmpb.KeyState_KEY_STATE_DEPOSITING, r.View().Key(pubkey(0)).GetState())
-	require.Nil(t, r.View().Key(pubkey(0)).GetAdopted())
-	for _, index := range []uint64{1, 3} {
-		require.Equal(t, fsmpb.KeyState_KEY_STATE_RESTING, r.View().Key(pubkey(index)).GetState())
-	}
-	require.Equal(t, [][]byte{pubkey(2)}, r.toSign())
-	require.Equal(t, 1, r.View().Shortfall())
-	r.generate(1)
-	require.Equal(t, [][]byte{pubkey(2), pubkey(4)}, r.toSign())
-}
+	// A generated key without a signed deposit is adopted, and its request gets another key. A key
+	// whose deposit the cluster has signed is not adopted.
+	t.Run("generated", func(t *testing.T) {
+		t.Parallel()
+		r := newReplica(t)
+		r.ask("a", "1", 3)
+		r.generate(4)
+		r.sign(pubkey(0))
+		r.ok(search(0, 30, true, 0, 1, 3))
+		require.Equal(t, fsmpb.KeyState_KEY_STATE_DEPOSITING, r.View().Key(pubkey(0)).GetState())
+		require.Nil(t, r.View().Key(pubkey(0)).GetAdopted())
+		for _, index := range []uint64{1, 3} {
+			require.Equal(t, fsmpb.KeyState_KEY_STATE_RESTING, r.View().Key(pubkey(index)).GetState())
+		}
+		require.Equal(t, [][]byte{pubkey(2)}, r.toSign())
+		require.Equal(t, 1, r.View().Shortfall())
+		r.generate(1)
+		require.Equal(t, [][]byte{pubkey(2), pubkey(4)}, r.toSign())
+	})
 
-// An imported key stays imported, and its index is skipped.
-func TestAdoptionLeavesAnImportedKeyImported(t *testing.T) {
-	t.Parallel()
-	r := newReplica(t)
-	r.ok(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(2), Sealed: ciphertextUnder(1, "x")}}})
-	r.ok(search(0, 30, true, 2))
-	require.True(t, r.View().Key(pubkey(2)).GetImported())
-	require.Nil(t, r.View().Key(pubkey(2)).GetAdopted())
-	require.Equal(t, uint64(3), r.View().Meta().GetNextIndex())
+	// An imported key stays imported, and its index is skipped.
+	t.Run("imported", func(t *testing.T) {
+		t.Parallel()
+		r := newReplica(t)
+		r.ok(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(2), Sealed: ciphertextUnder(1, "x")}}})
+		r.ok(search(0, 30, true, 2))
+		require.True(t, r.View().Key(pubkey(2)).GetImported())
+		require.Nil(t, r.View().Key(pubkey(2)).GetAdopted())
+		require.Equal(t, uint64(3), r.View().Meta().GetNextIndex())
+	})
 }
 
 func TestInvalidSeedSearchIsRefused(t *testing.T) {

@@ -86,8 +86,6 @@ func TestInvalidAllocationIsRefused(t *testing.T) {
 		"too many keys":      {Keys: MaxKeysPerPod + 1, Pod: testPod("a", "1")},
 		"far too many keys":  {Keys: 1<<32 - 1, Pod: testPod("a", "1")},
 	} {
-		t.Log(name)
-		r.refused(Invalid, c)
+		r.refusedIn(t, name, Invalid, c)
 	}
-	require.Zero(t, r.View().Meta().GetNextRequest())
 }

@@ -51,17 +51,20 @@ func TestQuarantineThatWillEndSavesADeposit(t *testing.T) {
 func TestKeysThatReturnToTheirPodNeedReplacements(t *testing.T) {
 	t.Parallel()
 	for _, uid := range []string{"1", "its successor"} {
-		r := newReplica(t)
-		r.unused(2)
-		r.ask("old", "1", 2)
-		r.generate(4)
-		r.free("old", proof(), slotMS)
-		r.ok(&fsmpb.SetSpareKeys{Keys: 1})
-		r.ok(&fsmpb.Allocate{Pod: testPod("new", "1"), Keys: 1, PoolOnly: true})
-		require.Empty(t, r.toSign(), "one for the request, one as a spare key")
-		r.refused(PoolShort, &fsmpb.Allocate{Pod: testPod("third", "1"), Keys: 2, PoolOnly: true})
-		r.ask("old", uid, 2)
-		require.Len(t, r.toSign(), 2)
+		t.Run("UID "+uid, func(t *testing.T) {
+			t.Parallel()
+			r := newReplica(t)
+			r.unused(2)
+			r.ask("old", "1", 2)
+			r.generate(4)
+			r.free("old", proof(), slotMS)
+			r.ok(&fsmpb.SetSpareKeys{Keys: 1})
+			r.ok(&fsmpb.Allocate{Pod: testPod("new", "1"), Keys: 1, PoolOnly: true})
+			require.Empty(t, r.toSign(), "one for the request, one as a spare key")
+			r.refused(PoolShort, &fsmpb.Allocate{Pod: testPod("third", "1"), Keys: 2, PoolOnly: true})
+			r.ask("old", uid, 2)
+			require.Len(t, r.toSign(), 2)
+		})
 	}
 }
 

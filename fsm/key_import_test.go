@@ -146,8 +146,7 @@ func TestConfirmStoppedNeedsProofAndFence(t *testing.T) {
 			NotFound, &fsmpb.ConfirmStopped{Pubkey: derived, Fence: r.View().Key(derived).GetFence(), Proof: proof()},
 		},
 	} {
-		t.Log(name)
-		r.refused(x.code, x.c)
+		r.refusedIn(t, name, x.code, x.c)
 	}
 }
 
@@ -161,8 +160,7 @@ func TestInvalidImportIsRefused(t *testing.T) {
 		"no secret":    {Pubkey: pubkey(1)},
 		"large secret": {Pubkey: pubkey(1), Sealed: make([]byte, maxEncryptedKeyBytes+1)},
 	} {
-		t.Log(name)
-		r.refused(Invalid, &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{good, bad}})
+		r.refusedIn(t, name, Invalid, &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{good, bad}})
 	}
 	require.Empty(t, r.importNew())
 }

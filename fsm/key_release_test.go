@@ -127,8 +127,7 @@ func TestReleaseNeedsTheCurrentFenceAndValidProof(t *testing.T) {
 			&fsmpb.Release{Namespace: "n", Pod: "s/a", Fence: fence, Proof: proof()},
 		},
 	} {
-		t.Log(name)
-		r.refused(x.code, x.c)
+		r.refusedIn(t, name, x.code, x.c)
 	}
 }
 

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -20,22 +21,25 @@ func (r *replica) retireByForce(keys ...[]byte) {
 func TestFormerHolderNeedsOperatorConfirmation(t *testing.T) {
 	t.Parallel()
 	for _, level := range []uint32{HistoryLevel, GenesisLevel} {
-		r := newReplicaAt(t, level)
-		key := r.addFreeKeys(1)[0]
-		r.ask("a", "1", 1)
-		r.retireByForce(key)
-		for _, p := range []*fsmpb.Proof{
-			nil, {Kind: fsmpb.Proof_KIND_CALLER}, {Kind: fsmpb.Proof_KIND_POD_TERMINATED},
-		} {
-			r.refused(NotFound, &fsmpb.Release{Namespace: "ns", Pod: "a", PodUid: "1", Proof: p})
-		}
-		r.ask("a", "1", 1)
-		r.ok(&fsmpb.Release{Namespace: "ns", Pod: "a", PodUid: "1"})
-		r.refused(NotFound, confirmStop("a", "2", 0))
-		require.Len(t, listedKeystores(r.View()), 1,
-			"neither a withdrawal nor another pod with its name shows that the pod has stopped")
-		r.ok(confirmStop("a", "1", 0))
-		require.Nil(t, r.View().Pause(KeyTarget(key)))
+		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
+			t.Parallel()
+			r := newReplicaAt(t, level)
+			key := r.addFreeKeys(1)[0]
+			r.ask("a", "1", 1)
+			r.retireByForce(key)
+			for _, p := range []*fsmpb.Proof{
+				nil, {Kind: fsmpb.Proof_KIND_CALLER}, {Kind: fsmpb.Proof_KIND_POD_TERMINATED},
+			} {
+				r.refused(NotFound, &fsmpb.Release{Namespace: "ns", Pod: "a", PodUid: "1", Proof: p})
+			}
+			r.ask("a", "1", 1)
+			r.ok(&fsmpb.Release{Namespace: "ns", Pod: "a", PodUid: "1"})
+			r.refused(NotFound, confirmStop("a", "2", 0))
+			require.Len(t, listedKeystores(r.View()), 1,
+				"neither a withdrawal nor another pod with its name shows that the pod has stopped")
+			r.ok(confirmStop("a", "1", 0))
+			require.Nil(t, r.View().Pause(KeyTarget(key)))
+		})
 	}
 }
 
@@ -87,17 +91,20 @@ func TestKeyWithTwoFormerHoldersWaitsForBoth(t *testing.T) {
 func TestPauseAfterARestoreOutlastsItsPod(t *testing.T) {
 	t.Parallel()
 	for _, level := range []uint32{HistoryLevel, GenesisLevel} {
-		r := newReplicaAt(t, level)
-		key := r.unused(1)[0]
-		backup := r.View()
-		r.ask("a", "1", 1)
-		r.restoreAndConfirm(backup)
-		r.ok(&fsmpb.RaiseFeatureLevel{Level: GenesisLevel})
-		r.ok(confirmStop("a", "1", 500))
-		require.Empty(t, listedKeystores(r.View()))
-		require.NotNil(t, r.View().Pause(KeyTarget(key)))
-		r.ok(&fsmpb.ResumeSigning{Targets: targets(KeyTarget(key)), ConfirmStopped: true, CheckChain: true})
-		require.True(t, WaitsForChain(r.View().Key(key)))
+		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
+			t.Parallel()
+			r := newReplicaAt(t, level)
+			key := r.unused(1)[0]
+			backup := r.View()
+			r.ask("a", "1", 1)
+			r.restoreAndConfirm(backup)
+			r.ok(&fsmpb.RaiseFeatureLevel{Level: GenesisLevel})
+			r.ok(confirmStop("a", "1", 500))
+			require.Empty(t, listedKeystores(r.View()))
+			require.NotNil(t, r.View().Pause(KeyTarget(key)))
+			r.ok(&fsmpb.ResumeSigning{Targets: targets(KeyTarget(key)), ConfirmStopped: true, CheckChain: true})
+			require.True(t, WaitsForChain(r.View().Key(key)))
+		})
 	}
 }
 
@@ -119,19 +126,22 @@ func TestSecondRestoreKeepsTheOperatorsReason(t *testing.T) {
 func TestFormerHolderIsNotClearedByAReleaseWithoutProof(t *testing.T) {
 	t.Parallel()
 	for _, p := range []*fsmpb.Proof{nil, proof()} {
-		r := newReplica(t)
-		key := r.addFreeKeys(2)[0]
-		r.ask("a", "1", 1)
-		r.retireByForce(key)
-		r.ok(&fsmpb.AllocateToSigner{Pod: testPod("a", "1"), Keys: 1})
-		r.ok(&fsmpb.Release{
-			Namespace: "ns",
-			Pod:       "a",
-			PodUid:    "1",
-			Fence:     r.View().Allocation("ns", "a").GetFence(),
-			Proof:     p,
+		t.Run(fmt.Sprint("proof=", p != nil), func(t *testing.T) {
+			t.Parallel()
+			r := newReplica(t)
+			key := r.addFreeKeys(2)[0]
+			r.ask("a", "1", 1)
+			r.retireByForce(key)
+			r.ok(&fsmpb.AllocateToSigner{Pod: testPod("a", "1"), Keys: 1})
+			r.ok(&fsmpb.Release{
+				Namespace: "ns",
+				Pod:       "a",
+				PodUid:    "1",
+				Fence:     r.View().Allocation("ns", "a").GetFence(),
+				Proof:     p,
+			})
+			require.Equal(t, p == nil, r.View().Pause(KeyTarget(key)) != nil)
 		})
-		require.Equal(t, p == nil, r.View().Pause(KeyTarget(key)) != nil)
 	}
 }
 

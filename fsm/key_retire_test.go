@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -43,34 +44,37 @@ func TestRetiredFreeKeyIsNeverAssigned(t *testing.T) {
 func TestRetiredKeyLeavesItsAllocation(t *testing.T) {
 	t.Parallel()
 	for _, quarantined := range []bool{false, true} {
-		r := newReplica(t)
-		keys := r.addFreeKeys(3)
-		before := r.ask("a", "1", 3).Allocation
-		if quarantined {
-			r.free("a", proof(), 100)
-			before = r.View().Allocation("ns", "a")
-		}
-		r.retire(RetiredSlashed, keys[1])
-		a := r.View().Allocation("ns", "a")
-		require.Equal(t, [][]byte{keys[0], keys[2]}, a.GetKeys(), "the others keep their order")
-		require.Greater(t, a.GetFence(), before.GetFence())
-		require.Equal(t, before.GetState(), a.GetState())
-		require.Equal(t, before.GetFreeAtMs(), a.GetFreeAtMs())
-		require.Nil(t, r.View().Key(keys[1]).GetHolder())
-		_, detail := auditOf(r, "key.retire")
-		require.Equal(t, "slashed: seen; held by ns/a with UID 1", detail)
-		if quarantined {
-			r.ok(&fsmpb.Tick{ElapsedMs: 100})
-			require.Nil(t, r.View().Allocation("ns", "a"))
-			require.Equal(t, 2, r.keysIn(fsmpb.KeyState_KEY_STATE_FREE))
-			continue
-		}
-		require.Nil(t, r.View().Request("ns", "a"), "nothing is planned that nobody asked for")
-		require.EqualValues(t, 3, r.ask("a", "1", 3).Request.GetKeys(), "asked for again, it is replaced")
-		r.generate(1)
-		r.pay()
-		require.Len(t, r.View().Allocation("ns", "a").GetKeys(), 3)
-		require.NotContains(t, r.View().Allocation("ns", "a").GetKeys(), keys[1])
+		t.Run(fmt.Sprint("quarantined=", quarantined), func(t *testing.T) {
+			t.Parallel()
+			r := newReplica(t)
+			keys := r.addFreeKeys(3)
+			before := r.ask("a", "1", 3).Allocation
+			if quarantined {
+				r.free("a", proof(), 100)
+				before = r.View().Allocation("ns", "a")
+			}
+			r.retire(RetiredSlashed, keys[1])
+			a := r.View().Allocation("ns", "a")
+			require.Equal(t, [][]byte{keys[0], keys[2]}, a.GetKeys(), "the others keep their order")
+			require.Greater(t, a.GetFence(), before.GetFence())
+			require.Equal(t, before.GetState(), a.GetState())
+			require.Equal(t, before.GetFreeAtMs(), a.GetFreeAtMs())
+			require.Nil(t, r.View().Key(keys[1]).GetHolder())
+			_, detail := auditOf(r, "key.retire")
+			require.Equal(t, "slashed: seen; held by ns/a with UID 1", detail)
+			if quarantined {
+				r.ok(&fsmpb.Tick{ElapsedMs: 100})
+				require.Nil(t, r.View().Allocation("ns", "a"))
+				require.Equal(t, 2, r.keysIn(fsmpb.KeyState_KEY_STATE_FREE))
+				return
+			}
+			require.Nil(t, r.View().Request("ns", "a"), "nothing is planned that nobody asked for")
+			require.EqualValues(t, 3, r.ask("a", "1", 3).Request.GetKeys(), "asked for again, it is replaced")
+			r.generate(1)
+			r.pay()
+			require.Len(t, r.View().Allocation("ns", "a").GetKeys(), 3)
+			require.NotContains(t, r.View().Allocation("ns", "a").GetKeys(), keys[1])
+		})
 	}
 }
 

@@ -103,33 +103,36 @@ func TestSpareKeysYieldToRequests(t *testing.T) {
 	require.Contains(t, reserved, r.toSign()[0], "a request that came later is signed first")
 }
 
-// A spare key with a lost deposit is replaced. Its deposit is repeated only for a request.
-func TestSpareKeyWithALostDepositIsReplaced(t *testing.T) {
+func TestSpareKeyIsReplaced(t *testing.T) {
 	t.Parallel()
-	r := newReplica(t)
-	r.wantSpare(1)
-	r.generate(2)
-	r.sign(pubkey(0))
-	r.observe(fsmpb.Observation_KIND_LOST, pubkey(0))
-	r.spares(0, 0, 1)
-	require.Equal(t, [][]byte{pubkey(1)}, r.toSign())
-	c := &fsmpb.SignDeposits{
-		ChainId:  1,
-		Account:  testAccount(1).GetAddress(),
-		Deposits: []*fsmpb.SignedDeposit{signed(6, pubkey(0))},
-	}
-	r.refused(NotPlanned, c)
-}
+	// A spare key with a lost deposit is replaced. Its deposit is repeated only for a request.
+	t.Run("after a lost deposit", func(t *testing.T) {
+		t.Parallel()
+		r := newReplica(t)
+		r.wantSpare(1)
+		r.generate(2)
+		r.sign(pubkey(0))
+		r.observe(fsmpb.Observation_KIND_LOST, pubkey(0))
+		r.spares(0, 0, 1)
+		require.Equal(t, [][]byte{pubkey(1)}, r.toSign())
+		c := &fsmpb.SignDeposits{
+			ChainId:  1,
+			Account:  testAccount(1).GetAddress(),
+			Deposits: []*fsmpb.SignedDeposit{signed(6, pubkey(0))},
+		}
+		r.refused(NotPlanned, c)
+	})
 
-// A spare key with a third-party deposit is retired and replaced.
-func TestSpareKeyWithAThirdPartyDepositIsReplaced(t *testing.T) {
-	t.Parallel()
-	r := newReplica(t)
-	r.wantSpare(1)
-	r.generate(2)
-	r.observe(fsmpb.Observation_KIND_FOREIGN, pubkey(0))
-	require.Equal(t, fsmpb.KeyState_KEY_STATE_RETIRED, r.View().Key(pubkey(0)).GetState())
-	require.Equal(t, [][]byte{pubkey(1)}, r.toSign())
+	// A spare key with a third-party deposit is retired and replaced.
+	t.Run("after a third-party deposit", func(t *testing.T) {
+		t.Parallel()
+		r := newReplica(t)
+		r.wantSpare(1)
+		r.generate(2)
+		r.observe(fsmpb.Observation_KIND_FOREIGN, pubkey(0))
+		require.Equal(t, fsmpb.KeyState_KEY_STATE_RETIRED, r.View().Key(pubkey(0)).GetState())
+		require.Equal(t, [][]byte{pubkey(1)}, r.toSign())
+	})
 }
 
 func TestImportedKeyCountsAsASpareKey(t *testing.T) {
@@ -184,12 +187,15 @@ func TestCheckDetectsWrongSpareKeyCounts(t *testing.T) {
 		1: "2 deposits are planned for nobody",
 		3: "1 spare keys are missing",
 	} {
-		r := newReplica(t)
-		r.wantSpare(2)
-		r.generate(3)
-		txn := r.store.Load().db.Txn(true)
-		mustInsert(txn, tableStatus, &fsmpb.DepositStatus{SpareKeys: wanted})
-		txn.Commit()
-		require.ErrorContains(t, r.View().Check(), found)
+		t.Run(found, func(t *testing.T) {
+			t.Parallel()
+			r := newReplica(t)
+			r.wantSpare(2)
+			r.generate(3)
+			txn := r.store.Load().db.Txn(true)
+			mustInsert(txn, tableStatus, &fsmpb.DepositStatus{SpareKeys: wanted})
+			txn.Commit()
+			require.ErrorContains(t, r.View().Check(), found)
+		})
 	}
 }

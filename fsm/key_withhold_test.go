@@ -111,77 +111,80 @@ func TestUpgradeWithholdsPausedKeys(t *testing.T) {
 	require.Nil(t, r.disclose("p", 1))
 }
 
-func TestRestorePausesAKeyDuringItsChainCheck(t *testing.T) {
+func TestRestorePausesAKey(t *testing.T) {
 	t.Parallel()
-	r := newReplica(t)
-	key := r.addFreeKeys(1)[0]
-	r.ranElsewhere(key, true)
-	require.Nil(t, r.restoreBackup("r", snapshot(t, r.View()), MaxStagePart).Refusal)
-	require.NoError(t, r.View().Check())
-	require.Equal(t, fsmpb.Pause_CAUSE_RUNS_ELSEWHERE, r.View().Pause(KeyTarget(key)).GetCause())
-}
+	t.Run("during its check on the chain", func(t *testing.T) {
+		t.Parallel()
+		r := newReplica(t)
+		key := r.addFreeKeys(1)[0]
+		r.ranElsewhere(key, true)
+		require.Nil(t, r.restoreBackup("r", snapshot(t, r.View()), MaxStagePart).Refusal)
+		require.NoError(t, r.View().Check())
+		require.Equal(t, fsmpb.Pause_CAUSE_RUNS_ELSEWHERE, r.View().Pause(KeyTarget(key)).GetCause())
+	})
 
-func TestRestorePausesAKeyUsedElsewhereSinceTheBackup(t *testing.T) {
-	t.Parallel()
-	exportAndImport := func(r *replica, key []byte) {
-		r.ok(&fsmpb.ExportKeys{ExportId: "e", Pubkeys: [][]byte{key}})
-		r.importNew(key)
-	}
-	for name, c := range map[string]struct {
-		since  func(*replica, []byte)
-		holder string
-	}{
-		"imported again": {since: exportAndImport},
-		"not yet quiet":  {since: func(r *replica, key []byte) { r.ranElsewhere(key, true) }},
-		"confirmed as stopped": {holder: "1", since: func(r *replica, key []byte) {
-			exportAndImport(r, key)
-			r.confirm(key, 0)
-		}},
-		"still waiting": {since: func(r *replica, key []byte) {
-			exportAndImport(r, key)
-			r.confirm(key, 100)
-		}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			r := newReplica(t)
-			key := r.addFreeKeys(1)[0]
-			backup := snapshot(t, r.View())
-			c.since(r, key)
-			r.restoreAndBegin("r", backup)
-			r.settled(10)
-			r.confirmRestored(0)
-			r.ask("p", "1", 1)
-			require.Equal(t, c.holder, r.holder(key))
-			r.ok(&fsmpb.ResumeSigning{Targets: targets(KeyTarget(key)), ConfirmStopped: true})
-			require.Equal(t, "1", r.holder(key))
-		})
-	}
-}
-
-func TestRestorePausesAnExportedKeyThatTheBackupLacks(t *testing.T) {
-	t.Parallel()
-	for name, importAgain := range map[string]bool{"exported": false, "imported again": true} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			r := newReplica(t)
-			withoutKey := snapshot(t, r.View())
-			key := r.addFreeKeys(1)[0]
-			withKey := snapshot(t, r.View())
+	t.Run("used elsewhere since the backup", func(t *testing.T) {
+		t.Parallel()
+		exportAndImport := func(r *replica, key []byte) {
 			r.ok(&fsmpb.ExportKeys{ExportId: "e", Pubkeys: [][]byte{key}})
-			if importAgain {
-				r.importNew(key)
-			}
-			r.restoreAndBegin("older", withoutKey)
-			r.restoreAndBegin("newer", withKey)
-			r.settled(10)
-			r.ok(&fsmpb.ConfirmRestore{Number: 2, Proof: proof()})
-			r.ask("p", "1", 1)
-			require.Empty(t, r.holder(key))
-			r.ok(&fsmpb.ResumeSigning{Targets: targets(KeyTarget(key)), ConfirmStopped: true})
-			require.Equal(t, "1", r.holder(key))
-		})
-	}
+			r.importNew(key)
+		}
+		for name, c := range map[string]struct {
+			since  func(*replica, []byte)
+			holder string
+		}{
+			"imported again": {since: exportAndImport},
+			"not yet quiet":  {since: func(r *replica, key []byte) { r.ranElsewhere(key, true) }},
+			"confirmed as stopped": {holder: "1", since: func(r *replica, key []byte) {
+				exportAndImport(r, key)
+				r.confirm(key, 0)
+			}},
+			"still waiting": {since: func(r *replica, key []byte) {
+				exportAndImport(r, key)
+				r.confirm(key, 100)
+			}},
+		} {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				r := newReplica(t)
+				key := r.addFreeKeys(1)[0]
+				backup := snapshot(t, r.View())
+				c.since(r, key)
+				r.restoreAndBegin("r", backup)
+				r.settled(10)
+				r.confirmRestored(0)
+				r.ask("p", "1", 1)
+				require.Equal(t, c.holder, r.holder(key))
+				r.ok(&fsmpb.ResumeSigning{Targets: targets(KeyTarget(key)), ConfirmStopped: true})
+				require.Equal(t, "1", r.holder(key))
+			})
+		}
+	})
+
+	t.Run("exported and missing from the backup", func(t *testing.T) {
+		t.Parallel()
+		for name, importAgain := range map[string]bool{"exported": false, "imported again": true} {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				r := newReplica(t)
+				withoutKey := snapshot(t, r.View())
+				key := r.addFreeKeys(1)[0]
+				withKey := snapshot(t, r.View())
+				r.ok(&fsmpb.ExportKeys{ExportId: "e", Pubkeys: [][]byte{key}})
+				if importAgain {
+					r.importNew(key)
+				}
+				r.restoreAndBegin("older", withoutKey)
+				r.restoreAndBegin("newer", withKey)
+				r.settled(10)
+				r.ok(&fsmpb.ConfirmRestore{Number: 2, Proof: proof()})
+				r.ask("p", "1", 1)
+				require.Empty(t, r.holder(key))
+				r.ok(&fsmpb.ResumeSigning{Targets: targets(KeyTarget(key)), ConfirmStopped: true})
+				require.Equal(t, "1", r.holder(key))
+			})
+		}
+	})
 }
 
 func TestPoolWithoutKeystoresKeepsItsSecrets(t *testing.T) {

@@ -122,6 +122,17 @@ func (r *replica) refused(code Code, body proto.Message) {
 	require.Equal(r.t, before, digestWithoutAudit(r.View()), "refused, but changed the state: %v", body)
 }
 
+// refusedIn runs [replica.refused] in a parallel subtest, on a copy of the present state.
+func (r *replica) refusedIn(t *testing.T, subtest string, code Code, body proto.Message) {
+	t.Helper()
+	t.Run(subtest, func(t *testing.T) {
+		copied := &replica{StateMachine: New(), t: t, index: r.index, term: r.term, wall: r.wall}
+		require.NoError(t, copied.Restore(bytes.NewReader(snapshot(t, r.View()))))
+		t.Parallel() // The caller can change r from here on.
+		copied.refused(code, body)
+	})
+}
+
 var delimited = protodelim.MarshalOptions{MarshalOptions: marshal}
 
 // digest hashes the state without the log position, and only the newest audit record.

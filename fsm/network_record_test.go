@@ -10,23 +10,26 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestRecordedChainIDOverridesFundingAccounts(t *testing.T) {
+func TestChainIDOfTheNetwork(t *testing.T) {
 	t.Parallel()
-	r := newReplica(t)
-	r.ok(&fsmpb.SetNetwork{Network: &fsmpb.Network{ChainId: 2}})
-	require.EqualValues(t, 2, r.View().Network().GetChainId())
-}
+	t.Run("the record overrides the funding accounts", func(t *testing.T) {
+		t.Parallel()
+		r := newReplica(t)
+		r.ok(&fsmpb.SetNetwork{Network: &fsmpb.Network{ChainId: 2}})
+		require.EqualValues(t, 2, r.View().Network().GetChainId())
+	})
 
-func TestChainIDNeedsAllFundingAccountsToAgree(t *testing.T) {
-	t.Parallel()
-	r := newReplica(t)
-	second := testAccount(1)
-	second.Address[0]++
-	r.ok(&fsmpb.OpenAccount{Account: second})
-	require.EqualValues(t, 1, r.View().Network().GetChainId())
+	t.Run("unknown if the funding accounts differ", func(t *testing.T) {
+		t.Parallel()
+		r := newReplica(t)
+		second := testAccount(1)
+		second.Address[0]++
+		r.ok(&fsmpb.OpenAccount{Account: second})
+		require.EqualValues(t, 1, r.View().Network().GetChainId())
 
-	r.ok(&fsmpb.OpenAccount{Account: testAccount(2)})
-	require.Zero(t, r.View().Network().GetChainId())
+		r.ok(&fsmpb.OpenAccount{Account: testAccount(2)})
+		require.Zero(t, r.View().Network().GetChainId())
+	})
 }
 
 func TestNetworkIgnoresUnknownPartsInAComparison(t *testing.T) {
@@ -93,12 +96,15 @@ func TestUnchangedNetworkKeepsUnknownFields(t *testing.T) {
 	unknown := protowire.AppendTag(nil, 1000, protowire.VarintType)
 	unknown = protowire.AppendVarint(unknown, 1)
 	for name, seconds := range map[string]uint64{"both have the time": 100, "neither has a time": 0} {
-		r := newReplica(t)
-		set := &fsmpb.Network{ChainId: 1, GenesisTime: seconds}
-		r.ok(&fsmpb.SetNetwork{Network: set})
-		set.ProtoReflect().SetUnknown(unknown)
-		r.ok(&fsmpb.SetNetwork{Network: set})
-		require.True(t, proto.Equal(set, r.View().Meta().GetNetwork()), name)
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newReplica(t)
+			set := &fsmpb.Network{ChainId: 1, GenesisTime: seconds}
+			r.ok(&fsmpb.SetNetwork{Network: set})
+			set.ProtoReflect().SetUnknown(unknown)
+			r.ok(&fsmpb.SetNetwork{Network: set})
+			require.True(t, proto.Equal(set, r.View().Meta().GetNetwork()))
+		})
 	}
 }
 

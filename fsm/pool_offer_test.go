@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"testing"
@@ -109,22 +110,25 @@ func TestOfferedKeyBelongsToItsFirstDeposit(t *testing.T) {
 func TestOfferedKeyReturnsWithItsDepositAndPool(t *testing.T) {
 	t.Parallel()
 	for _, restore := range []bool{false, true} {
-		r := newReplica(t)
-		backup := snapshot(t, r.View())
-		r.offering(1).retire(RetiredOperator, offered(0))
-		r.ok(&fsmpb.DeletePool{Name: "x"})
-		if restore {
-			r.restoreBackup("a", backup, MaxStagePart)
-			r.ok(&fsmpb.BeginSession{NodeId: "n1"})
-			r.settled(5)
-			r.confirmRestored(0)
-		}
-		require.Nil(t, r.View().Pool("x"))
-		require.Len(t, slices.Collect(r.View().AwaitedKeys()), 1)
-		r.payOffers(8, ownersCredentials, 0)
-		r.requireKeys("x", stateQuarantined, offered(0))
-		r.confirm(offered(0), 0)
-		require.NotNil(t, r.ok(inPool("x", "p", 1)).(Allocated).Allocation)
+		t.Run(fmt.Sprint("restore=", restore), func(t *testing.T) {
+			t.Parallel()
+			r := newReplica(t)
+			backup := snapshot(t, r.View())
+			r.offering(1).retire(RetiredOperator, offered(0))
+			r.ok(&fsmpb.DeletePool{Name: "x"})
+			if restore {
+				r.restoreBackup("a", backup, MaxStagePart)
+				r.ok(&fsmpb.BeginSession{NodeId: "n1"})
+				r.settled(5)
+				r.confirmRestored(0)
+			}
+			require.Nil(t, r.View().Pool("x"))
+			require.Len(t, slices.Collect(r.View().AwaitedKeys()), 1)
+			r.payOffers(8, ownersCredentials, 0)
+			r.requireKeys("x", stateQuarantined, offered(0))
+			r.confirm(offered(0), 0)
+			require.NotNil(t, r.ok(inPool("x", "p", 1)).(Allocated).Allocation)
+		})
 	}
 }
 

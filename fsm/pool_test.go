@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"strconv"
 	"testing"
@@ -191,32 +192,35 @@ func TestDepositUsesTheCurrentSettingsOfItsPool(t *testing.T) {
 		right, wrong *fsmpb.PoolSettings
 		fixed        int
 	}{{GateLevel, former, present, 1}, {HoldLevel, present, former, 0}} {
-		r := newReplicaAt(t, c.level)
-		r.ok(&fsmpb.PutPool{Name: "a", Settings: former})
-		r.ok(inPool("a", "p", 1))
-		r.generate(2)
-		require.Len(t, slices.Collect(r.View().KeysWithFixedTerms(1)), c.fixed)
-		r.ok(&fsmpb.PutPool{Name: "a", Settings: present})
-		r.ok(inPool("a", "p", 2))
-		keys := r.toSign()
-		require.True(t, hasTerms(r.View().TermsOf(r.View().Key(keys[0])), CredentialsOf(c.right),
-			c.right.GetAmountGwei()))
-		require.True(t, hasTerms(r.View().TermsOf(r.View().Key(keys[1])),
-			slices.Concat([]byte{2}, make([]byte, 11), bytes.Repeat([]byte{2}, 20)), 64e9))
-		for _, wrong := range []func(*fsmpb.SignedDeposit){
-			func(s *fsmpb.SignedDeposit) { s.Credentials = CredentialsOf(c.wrong) },
-			func(s *fsmpb.SignedDeposit) { s.AmountGwei = c.wrong.GetAmountGwei() },
-		} {
-			s := signedFor(r.View(), 5, keys[0])
-			wrong(s)
-			r.refused(Invalid, &fsmpb.SignDeposits{
-				ChainId:  1,
-				Account:  testAccount(1).GetAddress(),
-				Deposits: []*fsmpb.SignedDeposit{s},
-			})
-		}
-		require.Len(t, r.payPools(), 2)
-		require.Empty(t, slices.Collect(r.View().KeysWithFixedTerms(1)))
+		t.Run(fmt.Sprint("level ", c.level), func(t *testing.T) {
+			t.Parallel()
+			r := newReplicaAt(t, c.level)
+			r.ok(&fsmpb.PutPool{Name: "a", Settings: former})
+			r.ok(inPool("a", "p", 1))
+			r.generate(2)
+			require.Len(t, slices.Collect(r.View().KeysWithFixedTerms(1)), c.fixed)
+			r.ok(&fsmpb.PutPool{Name: "a", Settings: present})
+			r.ok(inPool("a", "p", 2))
+			keys := r.toSign()
+			require.True(t, hasTerms(r.View().TermsOf(r.View().Key(keys[0])), CredentialsOf(c.right),
+				c.right.GetAmountGwei()))
+			require.True(t, hasTerms(r.View().TermsOf(r.View().Key(keys[1])),
+				slices.Concat([]byte{2}, make([]byte, 11), bytes.Repeat([]byte{2}, 20)), 64e9))
+			for _, wrong := range []func(*fsmpb.SignedDeposit){
+				func(s *fsmpb.SignedDeposit) { s.Credentials = CredentialsOf(c.wrong) },
+				func(s *fsmpb.SignedDeposit) { s.AmountGwei = c.wrong.GetAmountGwei() },
+			} {
+				s := signedFor(r.View(), 5, keys[0])
+				wrong(s)
+				r.refused(Invalid, &fsmpb.SignDeposits{
+					ChainId:  1,
+					Account:  testAccount(1).GetAddress(),
+					Deposits: []*fsmpb.SignedDeposit{s},
+				})
+			}
+			require.Len(t, r.payPools(), 2)
+			require.Empty(t, slices.Collect(r.View().KeysWithFixedTerms(1)))
+		})
 	}
 }
 

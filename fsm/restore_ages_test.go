@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -71,22 +72,25 @@ func TestRestoreTimelineOfTwoBackups(t *testing.T) {
 func TestRestoreOrdersBackupsOfAnyLevel(t *testing.T) {
 	t.Parallel()
 	for level := uint32(PoolLevel); level <= FeatureLevel; level++ {
-		r := newReplicaAt(t, level)
-		r.putPool("closed")
-		monday := r.payTo(1)
-		r.ok(&fsmpb.DeletePool{Name: "closed"})
-		tuesday := r.payTo(2)
+		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
+			t.Parallel()
+			r := newReplicaAt(t, level)
+			r.putPool("closed")
+			monday := r.payTo(1)
+			r.ok(&fsmpb.DeletePool{Name: "closed"})
+			tuesday := r.payTo(2)
 
-		r = restoredAfterLoss(t, FeatureLevel, monday, tuesday)
-		require.True(t, proto.Equal(tuesday.Pool("a"), r.View().Pool("a")))
-		require.Nil(t, r.View().Pool("closed"))
-		require.True(t, r.View().Meta().GetRestore().GetUncompared())
-		restoredAfterLoss(t, FeatureLevel, tuesday, monday).requireRival(2, false)
+			r = restoredAfterLoss(t, FeatureLevel, monday, tuesday)
+			require.True(t, proto.Equal(tuesday.Pool("a"), r.View().Pool("a")))
+			require.Nil(t, r.View().Pool("closed"))
+			require.True(t, r.View().Meta().GetRestore().GetUncompared())
+			restoredAfterLoss(t, FeatureLevel, tuesday, monday).requireRival(2, false)
 
-		r = restoredAfterLoss(t, FeatureLevel, monday)
-		r.payTo(3)
-		r.restoreAndConfirm(tuesday)
-		r.requireRival(3, false)
+			r = restoredAfterLoss(t, FeatureLevel, monday)
+			r.payTo(3)
+			r.restoreAndConfirm(tuesday)
+			r.requireRival(3, false)
+		})
 	}
 }
 

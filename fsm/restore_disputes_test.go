@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -41,24 +42,27 @@ func TestRestoreKeepsTheCommonBuilderSettings(t *testing.T) {
 func TestDisputedAddressGetsNoDepositData(t *testing.T) {
 	t.Parallel()
 	for _, level := range []uint32{RevocationLevel, FeatureLevel} {
-		r := newReplicaAt(t, level)
-		former := &fsmpb.PutPool{Name: "a", Settings: poolSettings(1)}
-		r.ok(former)
-		imported := importOf(pubkey(77))
-		imported.Pool = "a"
-		r.ok(imported)
-		backup := r.View()
-		r.ok(&fsmpb.PutPool{Name: "a", Settings: poolSettings(2)})
-		r.restoreAndConfirm(backup)
-		r.ok(&fsmpb.RaiseFeatureLevel{Level: FeatureLevel})
+		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
+			t.Parallel()
+			r := newReplicaAt(t, level)
+			former := &fsmpb.PutPool{Name: "a", Settings: poolSettings(1)}
+			r.ok(former)
+			imported := importOf(pubkey(77))
+			imported.Pool = "a"
+			r.ok(imported)
+			backup := r.View()
+			r.ok(&fsmpb.PutPool{Name: "a", Settings: poolSettings(2)})
+			r.restoreAndConfirm(backup)
+			r.ok(&fsmpb.RaiseFeatureLevel{Level: FeatureLevel})
 
-		approve := &fsmpb.ApproveDeposit{
-			Pubkey:      pubkey(77),
-			Credentials: CredentialsOf(former.GetSettings()),
-			AmountGwei:  32e9,
-		}
-		r.refused(WrongState, approve)
-		r.ok(former)
-		r.ok(approve)
+			approve := &fsmpb.ApproveDeposit{
+				Pubkey:      pubkey(77),
+				Credentials: CredentialsOf(former.GetSettings()),
+				AmountGwei:  32e9,
+			}
+			r.refused(WrongState, approve)
+			r.ok(former)
+			r.ok(approve)
+		})
 	}
 }

@@ -83,19 +83,22 @@ func TestRestoreAppliesWhatTheLeaderAccepted(t *testing.T) {
 // it refused the command it would diverge.
 func TestRestoreOfAnUnreadableBackupStopsTheNode(t *testing.T) {
 	t.Parallel()
-	r := newReplica(t)
+	source := newReplica(t)
 	for name, data := range map[string][]byte{
 		"garbage": []byte("onetwo"),
-		"newer":   rewritten(t, r.View(), func(m *fsmpb.Meta) { m.FeatureLevel = FeatureLevel + 1 }),
+		"newer":   rewritten(t, source.View(), func(m *fsmpb.Meta) { m.FeatureLevel = FeatureLevel + 1 }),
 	} {
-		r := newReplica(t)
-		r.ok(&fsmpb.StageRestore{RestoreId: "a", Data: data})
-		before := r.View().Hash()
-		finish := &fsmpb.FinishRestore{RestoreId: "a", Sha256: sumOf(data), ClusterId: "c", Force: true}
-		results, err := r.Apply(r.index+1, r.term,
-			entry(t, command(r.term, 1, &fsmpb.SetSpareKeys{Keys: 1}), command(r.term, 1, finish)))
-		require.Error(t, err, name)
-		require.Nil(t, results)
-		require.Equal(t, before, r.View().Hash(), "nothing was changed")
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newReplica(t)
+			r.ok(&fsmpb.StageRestore{RestoreId: "a", Data: data})
+			before := r.View().Hash()
+			finish := &fsmpb.FinishRestore{RestoreId: "a", Sha256: sumOf(data), ClusterId: "c", Force: true}
+			results, err := r.Apply(r.index+1, r.term,
+				entry(t, command(r.term, 1, &fsmpb.SetSpareKeys{Keys: 1}), command(r.term, 1, finish)))
+			require.Error(t, err)
+			require.Nil(t, results)
+			require.Equal(t, before, r.View().Hash(), "nothing was changed")
+		})
 	}
 }

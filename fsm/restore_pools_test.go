@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -14,49 +15,55 @@ func (r *replica) restoreAndBegin(id string, backup []byte) {
 	r.ok(&fsmpb.BeginSession{NodeId: "n1"})
 }
 
-func TestRestoreKeepsMoves(t *testing.T) {
+func TestRestoreKeepsMovesBetweenPools(t *testing.T) {
 	t.Parallel()
-	for _, movedAt := range []uint32{PoolLevel, SafeguardLevel} {
-		r := newReplicaAt(t, movedAt)
-		keys := r.addFreeKeys(5)
-		r.ok(remoteIn("", "follows", 1))
-		r.ok(remoteIn("", "loses", 2))
-		r.ask("files", "files", 1)
-		backup := snapshot(t, r.View())
+	t.Run("made after the backup", func(t *testing.T) {
+		t.Parallel()
+		for _, movedAt := range []uint32{PoolLevel, SafeguardLevel} {
+			t.Run(fmt.Sprint("moved at level ", movedAt), func(t *testing.T) {
+				t.Parallel()
+				r := newReplicaAt(t, movedAt)
+				keys := r.addFreeKeys(5)
+				r.ok(remoteIn("", "follows", 1))
+				r.ok(remoteIn("", "loses", 2))
+				r.ask("files", "files", 1)
+				backup := snapshot(t, r.View())
 
-		r.putPool("a")
-		r.free("files", proof(), 0)
-		r.ok(&fsmpb.MoveKeys{Pool: "a", Pubkeys: [][]byte{keys[0], keys[1], keys[3], keys[4]}})
-		r.ok(&fsmpb.RaiseFeatureLevel{Level: SafeguardLevel})
-		for _, id := range []string{"first", "again"} {
-			r.restoreAndBegin(id, backup)
-			r.requireKeys("a", stateQuarantined, keys[0], keys[1], keys[3], keys[4])
-			require.Equal(t, keys[:1], r.keysOf("follows"))
-			require.Equal(t, keys[2:3], r.keysOf("loses"))
-			require.Equal(t, keys[3:4], r.keysOf("files"), "a keystore leaves its pod only with a proof")
+				r.putPool("a")
+				r.free("files", proof(), 0)
+				r.ok(&fsmpb.MoveKeys{Pool: "a", Pubkeys: [][]byte{keys[0], keys[1], keys[3], keys[4]}})
+				r.ok(&fsmpb.RaiseFeatureLevel{Level: SafeguardLevel})
+				for _, id := range []string{"first", "again"} {
+					r.restoreAndBegin(id, backup)
+					r.requireKeys("a", stateQuarantined, keys[0], keys[1], keys[3], keys[4])
+					require.Equal(t, keys[:1], r.keysOf("follows"))
+					require.Equal(t, keys[2:3], r.keysOf("loses"))
+					require.Equal(t, keys[3:4], r.keysOf("files"), "a keystore leaves its pod only with a proof")
+				}
+
+				r.settled(10)
+				r.ok(&fsmpb.ConfirmRestore{Number: 2, Proof: proof()})
+				require.ErrorIs(t, r.disclose("files", 1), Refused(WrongState))
+				r.ask("files", "next", 1)
+				r.free("files", proof(), 0)
+				r.requireKeys("a", stateFree, keys[3], keys[4])
+			})
 		}
+	})
 
-		r.settled(10)
-		r.ok(&fsmpb.ConfirmRestore{Number: 2, Proof: proof()})
-		require.ErrorIs(t, r.disclose("files", 1), Refused(WrongState))
-		r.ask("files", "next", 1)
-		r.free("files", proof(), 0)
-		r.requireKeys("a", stateFree, keys[3], keys[4])
-	}
-}
+	t.Run("in the newer of two backups", func(t *testing.T) {
+		t.Parallel()
+		lost := newReplica(t)
+		keys := lost.addFreeKeys(1)
+		lost.putPool("a")
+		older := snapshot(t, lost.View())
+		lost.ok(&fsmpb.MoveKeys{Pool: "a", Pubkeys: keys})
 
-func TestRestoreOfANewerBackupKeepsItsMoves(t *testing.T) {
-	t.Parallel()
-	lost := newReplica(t)
-	keys := lost.addFreeKeys(1)
-	lost.putPool("a")
-	older := snapshot(t, lost.View())
-	lost.ok(&fsmpb.MoveKeys{Pool: "a", Pubkeys: keys})
-
-	r := newReplica(t)
-	r.restoreAndBegin("wrong file", older)
-	r.restoreAndBegin("right file", snapshot(t, lost.View()))
-	r.requireKeys("a", stateQuarantined, keys...)
+		r := newReplica(t)
+		r.restoreAndBegin("wrong file", older)
+		r.restoreAndBegin("right file", snapshot(t, lost.View()))
+		r.requireKeys("a", stateQuarantined, keys...)
+	})
 }
 
 func TestRestoreLiftsNoBanOnKeystores(t *testing.T) {
@@ -72,15 +79,18 @@ func TestRestoreLiftsNoBanOnKeystores(t *testing.T) {
 func TestSharedKeysReturnWhenARestoreIsConfirmed(t *testing.T) {
 	t.Parallel()
 	for level, state := range map[uint32]fsmpb.KeyState{PoolLevel: stateQuarantined, SafeguardLevel: stateShared} {
-		r := newReplicaAt(t, level)
-		key := r.sharedKey()
-		r.restoreAndBegin("first", snapshot(t, r.View()))
-		r.settled(10)
-		r.confirmRestored(3_600_000)
-		r.requireKeys("s", state, key)
-		require.True(t, r.View().SigningHistory(key).GetUnknown(), "the signer refuses what could conflict")
-		r.putPool("s")
-		r.requireKeys("s", stateQuarantined, key) // Keystores still wait.
+		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
+			t.Parallel()
+			r := newReplicaAt(t, level)
+			key := r.sharedKey()
+			r.restoreAndBegin("first", snapshot(t, r.View()))
+			r.settled(10)
+			r.confirmRestored(3_600_000)
+			r.requireKeys("s", state, key)
+			require.True(t, r.View().SigningHistory(key).GetUnknown(), "the signer refuses what could conflict")
+			r.putPool("s")
+			r.requireKeys("s", stateQuarantined, key) // Keystores still wait.
+		})
 	}
 }
 

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -282,18 +283,21 @@ func TestRestoreDryRunChangesNothing(t *testing.T) {
 func TestCanceledDepositIsReplacedByAnotherKey(t *testing.T) {
 	t.Parallel()
 	for _, level := range []uint32{HoldLevel, FeatureLevel} {
-		r := newReplicaAt(t, level)
-		r.putPool("a", sharedAt(1), maxKeys(1))
-		r.generate(2)
-		first := r.toSign()[0]
-		r.signPlanned(first)
-		corrected := poolSettings(2, sharedAt(1), maxKeys(1))
-		r.ok(&fsmpb.PutPool{Name: "a", Settings: corrected})
-		r.observe(lost, first)
-		r.ok(&fsmpb.RaiseFeatureLevel{Level: FeatureLevel})
-		require.Equal(t, RetiredCanceled, r.View().Key(first).GetRetiredReason())
-		require.Len(t, r.toSign(), 1)
-		require.Equal(t, CredentialsOf(corrected), r.View().TermsOf(r.View().Key(r.toSign()[0])).GetCredentials())
+		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
+			t.Parallel()
+			r := newReplicaAt(t, level)
+			r.putPool("a", sharedAt(1), maxKeys(1))
+			r.generate(2)
+			first := r.toSign()[0]
+			r.signPlanned(first)
+			corrected := poolSettings(2, sharedAt(1), maxKeys(1))
+			r.ok(&fsmpb.PutPool{Name: "a", Settings: corrected})
+			r.observe(lost, first)
+			r.ok(&fsmpb.RaiseFeatureLevel{Level: FeatureLevel})
+			require.Equal(t, RetiredCanceled, r.View().Key(first).GetRetiredReason())
+			require.Len(t, r.toSign(), 1)
+			require.Equal(t, CredentialsOf(corrected), r.View().TermsOf(r.View().Key(r.toSign()[0])).GetCredentials())
+		})
 	}
 }
 

@@ -92,8 +92,7 @@ func TestInvalidKeyringIsRefused(t *testing.T) {
 	} {
 		c := r.keyring(2, 1, rotate)
 		tc.change(c)
-		t.Log(name)
-		r.refused(tc.want, c)
+		r.refusedIn(t, name, tc.want, c)
 	}
 	none := &replica{StateMachine: New(), t: t, term: 1}
 	none.ok(&fsmpb.BeginSession{})
@@ -118,8 +117,7 @@ func TestInvalidReencryptionIsRefused(t *testing.T) {
 		}, Invalid},
 		"the second": {[]*fsmpb.Resealed{reencrypted(seed, 1), reencrypted(seed, 2)}, StaleSeal},
 	} {
-		t.Log(name)
-		r.refused(tc.want, &fsmpb.Reseal{Records: tc.records})
+		r.refusedIn(t, name, tc.want, &fsmpb.Reseal{Records: tc.records})
 	}
 	require.Equal(t, Resealed(0), r.ok(&fsmpb.Reseal{Records: []*fsmpb.Resealed{
 		{

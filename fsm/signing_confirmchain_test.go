@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -120,39 +121,45 @@ func TestConfirmChainEndsIfTheFormerSignerStillRan(t *testing.T) {
 	require.Nil(t, r.View().SigningHistory(key).GetSourceBound())
 }
 
-// No command leads to this state, because a key loses its proof when its quarantine ends.
-func TestConfirmChainSkipsKeysWithAKeystore(t *testing.T) {
+func TestConfirmChainSkipsKeys(t *testing.T) {
 	t.Parallel()
-	r := newReplica(t)
-	key := pubkey(101)
-	r.importStopped(key, false)
-	r.ask("p", "1", 1)
-	k := copyKey(r.View().Key(key))
-	k.Proof = proof()
-	r.plantKey(k)
-	counts, refusal := r.View().ForeseeConfirmation(confirmationOf(key), r.wall)
-	require.Nil(t, refusal)
-	require.Equal(t, ChainConfirmed{LeftOut: 1}, counts)
-}
+	// No command leads to this state, because a key loses its proof when its quarantine ends.
+	t.Run("with a keystore, even with a proof", func(t *testing.T) {
+		t.Parallel()
+		r := newReplica(t)
+		key := pubkey(101)
+		r.importStopped(key, false)
+		r.ask("p", "1", 1)
+		k := copyKey(r.View().Key(key))
+		k.Proof = proof()
+		r.plantKey(k)
+		counts, refusal := r.View().ForeseeConfirmation(confirmationOf(key), r.wall)
+		require.Nil(t, refusal)
+		require.Equal(t, ChainConfirmed{LeftOut: 1}, counts)
+	})
 
-func TestConfirmChainSkipsNewKeysWithoutAHistory(t *testing.T) {
-	t.Parallel()
-	r := newReplica(t)
-	key := r.unused(1)[0]
-	require.Equal(t, ChainConfirmed{Unaffected: 1}, r.ok(confirmationOf(key)))
+	t.Run("that are new and have no history", func(t *testing.T) {
+		t.Parallel()
+		r := newReplica(t)
+		key := r.unused(1)[0]
+		require.Equal(t, ChainConfirmed{Unaffected: 1}, r.ok(confirmationOf(key)))
 
-	h := &fsmpb.SigningHistory{Pubkey: key, Block: &fsmpb.SignedBlock{Slot: 1}}
-	r.ok(&fsmpb.ImportHistory{Histories: []*fsmpb.SigningHistory{h}})
-	require.Equal(t, ChainConfirmed{Lowered: 1}, r.ok(confirmationOf(key)))
+		h := &fsmpb.SigningHistory{Pubkey: key, Block: &fsmpb.SignedBlock{Slot: 1}}
+		r.ok(&fsmpb.ImportHistory{Histories: []*fsmpb.SigningHistory{h}})
+		require.Equal(t, ChainConfirmed{Lowered: 1}, r.ok(confirmationOf(key)))
+	})
 }
 
 func TestConfirmChainLowersNoWatermarkAfterItsHead(t *testing.T) {
 	t.Parallel()
 	for epoch, want := range map[uint64]uint64{30: 5, 31: 30} {
-		r, key := movedIn(t, FeatureLevel, 0, nil)
-		r.ok(confirmationOf(key))
-		require.NotNil(t, attestAt(r, key, epoch*32, 5))
-		require.Equal(t, want, LowestSource(r.View().SigningHistory(key)), "epoch %d", epoch)
+		t.Run(fmt.Sprint("watermark in epoch ", epoch), func(t *testing.T) {
+			t.Parallel()
+			r, key := movedIn(t, FeatureLevel, 0, nil)
+			r.ok(confirmationOf(key))
+			require.NotNil(t, attestAt(r, key, epoch*32, 5))
+			require.Equal(t, want, LowestSource(r.View().SigningHistory(key)))
+		})
 	}
 }
 
@@ -182,12 +189,15 @@ func confirmedOnAnotherNetwork(t *testing.T, level uint32, justified uint64) (*r
 func TestConfirmChainOnAnotherNetworkBlocksNoKey(t *testing.T) {
 	t.Parallel()
 	for _, level := range []uint32{GenesisLevel, FeatureLevel} {
-		r, key := confirmedOnAnotherNetwork(t, level, 25)
-		require.NotNil(t, attestAt(r, key, 10*32, 9))
-		require.EqualValues(t, 9, LowestSource(r.View().SigningHistory(key)), "level %d", level)
+		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
+			t.Parallel()
+			r, key := confirmedOnAnotherNetwork(t, level, 25)
+			require.NotNil(t, attestAt(r, key, 10*32, 9))
+			require.EqualValues(t, 9, LowestSource(r.View().SigningHistory(key)))
 
-		r.ok(&fsmpb.ConfirmChain{All: true, JustifiedEpoch: 3, HeadSlot: 11 * 32, SlotsPerEpoch: 32})
-		require.Nil(t, attestAt(r, key, 11*32, 3), "level %d", level)
+			r.ok(&fsmpb.ConfirmChain{All: true, JustifiedEpoch: 3, HeadSlot: 11 * 32, SlotsPerEpoch: 32})
+			require.Nil(t, attestAt(r, key, 11*32, 3))
+		})
 	}
 }
 
@@ -216,27 +226,30 @@ func TestNetworkChangeAllowsNoSurroundVote(t *testing.T) {
 		"time erased":       {full, withRoot(2, 0), false},
 		"another chain ID":  {withRoot(1, 0), withRoot(2, 200), false},
 	} {
-		for _, hasWatermark := range []bool{false, true} {
-			level := uint32(FeatureLevel)
-			if hasWatermark && name == "another root" {
-				level = SplitLevel // Later levels refuse this change.
-			}
-			r, key := movedIn(t, level, 0, nil)
-			if test.was != nil {
-				r.ok(&fsmpb.SetNetwork{Network: test.was})
-			}
-			if hasWatermark {
-				require.NotNil(t, attestAt(r, key, 20*32, 5))
-			}
-			r.ok(confirmationOf(key))
-			r.ok(&fsmpb.SetNetwork{Network: test.set})
-			require.NotNil(t, attestAt(r, key, 20*32, 5), "the watermark covers its own epoch")
-			isSigned := attestAt(r, key, 21*32, 5) == nil
-			require.Equal(t, test.wantSigned, isSigned, "%s, watermark: %t", name, hasWatermark)
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			for _, hasWatermark := range []bool{false, true} {
+				level := uint32(FeatureLevel)
+				if hasWatermark && name == "another root" {
+					level = SplitLevel // Later levels refuse this change.
+				}
+				r, key := movedIn(t, level, 0, nil)
+				if test.was != nil {
+					r.ok(&fsmpb.SetNetwork{Network: test.was})
+				}
+				if hasWatermark {
+					require.NotNil(t, attestAt(r, key, 20*32, 5))
+				}
+				r.ok(confirmationOf(key))
+				r.ok(&fsmpb.SetNetwork{Network: test.set})
+				require.NotNil(t, attestAt(r, key, 20*32, 5), "the watermark covers its own epoch")
+				isSigned := attestAt(r, key, 21*32, 5) == nil
+				require.Equal(t, test.wantSigned, isSigned, "watermark: %t", hasWatermark)
 
-			r.ok(confirmationOf(key))
-			require.Nil(t, attestAt(r, key, 22*32, 5), "%s: a new confirmation holds", name)
-		}
+				r.ok(confirmationOf(key))
+				require.Nil(t, attestAt(r, key, 22*32, 5), "a new confirmation holds")
+			}
+		})
 	}
 }
 
@@ -260,9 +273,12 @@ func TestNetworkChangeAssumesASourceOnlyForAWatermark(t *testing.T) {
 func TestConfirmChainAtLevel11AllowsASurroundVote(t *testing.T) {
 	t.Parallel()
 	for epoch, wantSigned := range map[uint64]bool{20: true, 31: false} {
-		r, key := confirmedOnAnotherNetwork(t, GenesisLevel, 5)
-		require.NotNil(t, attestAt(r, key, epoch*32, 5), "the watermark still covers its own epoch")
-		isSigned := attestAt(r, key, (epoch+1)*32, 5) == nil
-		require.Equal(t, wantSigned, isSigned, "watermark in epoch %d", epoch)
+		t.Run(fmt.Sprint("watermark in epoch ", epoch), func(t *testing.T) {
+			t.Parallel()
+			r, key := confirmedOnAnotherNetwork(t, GenesisLevel, 5)
+			require.NotNil(t, attestAt(r, key, epoch*32, 5), "the watermark still covers its own epoch")
+			isSigned := attestAt(r, key, (epoch+1)*32, 5) == nil
+			require.Equal(t, wantSigned, isSigned)
+		})
 	}
 }

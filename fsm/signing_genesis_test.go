@@ -47,26 +47,29 @@ func TestNewGenesisIsRefusedAfterAnImportsWatermark(t *testing.T) {
 	}
 }
 
-func TestNewGenesisIsAcceptedForKeysThatNeverLeft(t *testing.T) {
+func TestNewGenesisIsAccepted(t *testing.T) {
 	t.Parallel()
-	r := newReplica(t)
-	r.ok(networkWith(1, 100))
-	keys := r.unused(2)
-	r.ok(&fsmpb.AllocateToSigner{Pod: testPod("p", "1"), Keys: 2})
-	require.Nil(t, attestAt(r, keys[0], 10*32, 9))
-	r.ok(networkWith(2, 50))
-	require.True(t, r.View().SigningHistory(keys[0]).GetUnknown())
-	require.Nil(t, attestAt(r, keys[1], 20*32, 19), "a key that never signed loses no epoch")
-}
+	t.Run("if no key has left the cluster", func(t *testing.T) {
+		t.Parallel()
+		r := newReplica(t)
+		r.ok(networkWith(1, 100))
+		keys := r.unused(2)
+		r.ok(&fsmpb.AllocateToSigner{Pod: testPod("p", "1"), Keys: 2})
+		require.Nil(t, attestAt(r, keys[0], 10*32, 9))
+		r.ok(networkWith(2, 50))
+		require.True(t, r.View().SigningHistory(keys[0]).GetUnknown())
+		require.Nil(t, attestAt(r, keys[1], 20*32, 19), "a key that never signed loses no epoch")
+	})
 
-func TestNewGenesisIsAcceptedIfImportsAreRetired(t *testing.T) {
-	t.Parallel()
-	r, key := movedIn(t, FeatureLevel, 0, nil)
-	r.ok(networkWith(1, 100))
-	require.NotNil(t, attestAt(r, key, 10*32, 9))
-	r.ok(&fsmpb.RetireKeys{Pubkeys: [][]byte{key}, Reason: "operator", Force: true})
-	r.ok(networkWith(2, 50))
-	require.True(t, r.View().SigningHistory(key).GetUnknown())
+	t.Run("once the imported key is retired", func(t *testing.T) {
+		t.Parallel()
+		r, key := movedIn(t, FeatureLevel, 0, nil)
+		r.ok(networkWith(1, 100))
+		require.NotNil(t, attestAt(r, key, 10*32, 9))
+		r.ok(&fsmpb.RetireKeys{Pubkeys: [][]byte{key}, Reason: "operator", Force: true})
+		r.ok(networkWith(2, 50))
+		require.True(t, r.View().SigningHistory(key).GetUnknown())
+	})
 }
 
 func TestCompletedNetworkRecordSetsNoWatermark(t *testing.T) {

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -106,16 +107,19 @@ func TestJustifiedEpochIsClearedOnlyByANewGenesis(t *testing.T) {
 		"another root":     {own, &fsmpb.Network{ChainId: 1, GenesisValidatorsRoot: hash32(2)}, 0},
 		"another time":     {own, &fsmpb.Network{GenesisTime: 200}, 0},
 	} {
-		r := newReplicaOf(t, "c", FeatureLevel)
-		if test.was != nil {
-			r.ok(&fsmpb.SetNetwork{Network: test.was})
-		}
-		r.ok(justifiedAt(20))
-		r.ok(keystoresAt(5, 30))
-		r.ok(justifiedAt(20))
-		r.ok(&fsmpb.SetNetwork{Network: test.set})
-		require.Equal(t, test.want, r.View().HighestJustified(), name)
-		require.Equal(t, test.want, r.View().EverJustified(), name)
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newReplicaOf(t, "c", FeatureLevel)
+			if test.was != nil {
+				r.ok(&fsmpb.SetNetwork{Network: test.was})
+			}
+			r.ok(justifiedAt(20))
+			r.ok(keystoresAt(5, 30))
+			r.ok(justifiedAt(20))
+			r.ok(&fsmpb.SetNetwork{Network: test.set})
+			require.Equal(t, test.want, r.View().HighestJustified())
+			require.Equal(t, test.want, r.View().EverJustified())
+		})
 	}
 }
 
@@ -155,12 +159,15 @@ func TestConfirmChainNeedsItsFeatureLevel(t *testing.T) {
 		HistoryLevel: {All: true, HeadSlot: 22 * 32, JustifiedEpoch: 21, SlotsPerEpoch: 32},
 		GenesisLevel: keystoresAt(5, 30),
 	} {
-		r, _ := movedIn(t, level, 0, nil)
-		_, foreseen := r.View().ForeseeConfirmation(c, r.wall)
-		require.NotNil(t, foreseen)
-		require.Equal(t, FeatureRefused, foreseen.Code)
-		r.refused(FeatureRefused, c)
-		r.refused(FeatureRefused, justifiedAt(20))
+		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
+			t.Parallel()
+			r, _ := movedIn(t, level, 0, nil)
+			_, foreseen := r.View().ForeseeConfirmation(c, r.wall)
+			require.NotNil(t, foreseen)
+			require.Equal(t, FeatureRefused, foreseen.Code)
+			r.refused(FeatureRefused, c)
+			r.refused(FeatureRefused, justifiedAt(20))
+		})
 	}
 }
 
@@ -213,7 +220,7 @@ func TestOutsideSourceHoldsUntilTheKeyIsConfirmed(t *testing.T) {
 func TestOutsideSourceReturnsAfterARestoreOrImport(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*replica, []byte){
-		"restore": func(r *replica, _ []byte) { r.restoreBackup("a", snapshot(t, r.View()), 1000) },
+		"restore": func(r *replica, _ []byte) { r.restoreBackup("a", snapshot(r.t, r.View()), 1000) },
 		"imported history": func(r *replica, key []byte) {
 			h := &fsmpb.SigningHistory{Pubkey: key, Block: &fsmpb.SignedBlock{Slot: 1}}
 			r.ok(&fsmpb.ImportHistory{Histories: []*fsmpb.SigningHistory{h}})
@@ -225,10 +232,13 @@ func TestOutsideSourceReturnsAfterARestoreOrImport(t *testing.T) {
 			r.ok(keystoresAt(5, 30))
 		},
 	} {
-		r, c := importedKeystore(t)
-		r.ok(c)
-		change(r, c.GetPubkeys()[0])
-		require.EqualValues(t, 20, r.View().KeystoreSource(c.GetPubkeys(), 5), name)
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r, c := importedKeystore(t)
+			r.ok(c)
+			change(r, c.GetPubkeys()[0])
+			require.EqualValues(t, 20, r.View().KeystoreSource(c.GetPubkeys(), 5))
+		})
 	}
 }
 

@@ -70,7 +70,7 @@ func TestWatermarkAllowsEpoch0AfterAStopBeforeGenesis(t *testing.T) {
 func TestWatermarkCoversEpoch0IfAnythingMayBeSigned(t *testing.T) {
 	t.Parallel()
 	restored := func(r *replica) {
-		r.restoreBackup("a", snapshot(t, r.View()), 1000)
+		r.restoreBackup("a", snapshot(r.t, r.View()), 1000)
 		r.ok(&fsmpb.BeginSession{NodeId: "n1"})
 		r.settled(firstNonce)
 		r.ok(&fsmpb.ConfirmRestore{Number: 1, Proof: proof()})
@@ -85,13 +85,16 @@ func TestWatermarkCoversEpoch0IfAnythingMayBeSigned(t *testing.T) {
 		"a recent restore":  {level: FeatureLevel, then: restored},
 		"level 10":          {level: HistoryLevel},
 	} {
-		r, key := movedIn(t, test.level, 100, test.history)
-		if test.then != nil {
-			test.then(r)
-		}
-		refusal := attestAt(r, key, 0, 0)
-		require.NotNil(t, refusal, name)
-		require.Equal(t, LowWatermark, refusal.Code, name)
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r, key := movedIn(t, test.level, 100, test.history)
+			if test.then != nil {
+				test.then(r)
+			}
+			refusal := attestAt(r, key, 0, 0)
+			require.NotNil(t, refusal)
+			require.Equal(t, LowWatermark, refusal.Code)
+		})
 	}
 }
 

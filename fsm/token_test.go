@@ -153,7 +153,7 @@ func TestInvalidTokensAreRefused(t *testing.T) {
 	} {
 		x := testToken(1)
 		change(x)
-		require.ErrorIs(t, r.do(&fsmpb.CreateToken{Token: x}).Err(), Refused(Invalid), name)
+		r.refusedIn(t, name, Invalid, &fsmpb.CreateToken{Token: x})
 	}
 	r.refused(Invalid, &fsmpb.CreateToken{})
 	r.refused(NotFound, &fsmpb.RevokeToken{})
@@ -214,12 +214,15 @@ func TestCheckDetectsInvalidTokens(t *testing.T) {
 		"token-hash-invalid": {Id: "1234", Name: "n", Role: "viewer", Sha256: []byte{1}},
 		"token-role-invalid": {Id: hex.EncodeToString(hash32(1)[:8]), Name: "n", Role: "root", Sha256: hash32(1)},
 	} {
-		r := newReplica(t)
-		txn := r.store.Load().db.Txn(true)
-		mustInsert(txn, tableTokens, x)
-		txn.Commit()
-		require.ErrorContains(t, r.View().Check(), want)
-		require.ErrorIs(t, New().Restore(bytes.NewReader(snapshot(t, r.View()))), ErrDamaged)
+		t.Run(want, func(t *testing.T) {
+			t.Parallel()
+			r := newReplica(t)
+			txn := r.store.Load().db.Txn(true)
+			mustInsert(txn, tableTokens, x)
+			txn.Commit()
+			require.ErrorContains(t, r.View().Check(), want)
+			require.ErrorIs(t, New().Restore(bytes.NewReader(snapshot(t, r.View()))), ErrDamaged)
+		})
 	}
 }
 

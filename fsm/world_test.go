@@ -170,36 +170,39 @@ func playRareHistories(t *testing.T) {
 	}
 }
 
-// Entries of level 6 are still decided with that level's faults. So its restores show that the
-// model can find each kind of harm.
-func TestModelFindsTheFaultsOfLevel6(t *testing.T) {
+func TestModelFindsTheFaultsOfOldLevels(t *testing.T) {
 	t.Parallel()
-	requireHarms(t, SafeguardLevel,
-		twoUsers, tooSoon, slashed, needlessDeposit, rehearsalPays, stopForgotten, stakeForgotten,
-		secretUnnamed, usedWithoutDeposit, cannotReturn, retiredByOldExport)
-}
+	// Entries of level 6 are still decided with that level's faults. So its restores show that the
+	// model can find each kind of harm.
+	t.Run("level 6", func(t *testing.T) {
+		t.Parallel()
+		requireHarms(t, SafeguardLevel,
+			twoUsers, tooSoon, slashed, needlessDeposit, rehearsalPays, stopForgotten, stakeForgotten,
+			secretUnnamed, usedWithoutDeposit, cannotReturn, retiredByOldExport)
+	})
 
-func TestModelFindsTheFaultsOfLevel7(t *testing.T) {
-	t.Parallel()
-	requireHarms(t, GateLevel,
-		wrongOwner, orderRevived, paidForDeletedPod, paidForImport, podForgotten)
-}
+	t.Run("level 7", func(t *testing.T) {
+		t.Parallel()
+		requireHarms(t, GateLevel,
+			wrongOwner, orderRevived, paidForDeletedPod, paidForImport, podForgotten)
+	})
 
-func TestModelFindsTheFaultsOfLevel8(t *testing.T) {
-	t.Parallel()
-	harms := []harm{canceledPaid}
-	const kinds = "cloud cluster user group role label verb quota deletion token kek namespace " +
-		"fee-recipient"
-	for kind := range strings.FieldsSeq(kinds) {
-		harms = append(harms, takenBackHarm(kind))
-	}
-	requireHarms(t, HoldLevel, harms...)
-}
+	t.Run("level 8", func(t *testing.T) {
+		t.Parallel()
+		harms := []harm{canceledPaid}
+		const kinds = "cloud cluster user group role label verb quota deletion token kek namespace " +
+			"fee-recipient"
+		for kind := range strings.FieldsSeq(kinds) {
+			harms = append(harms, takenBackHarm(kind))
+		}
+		requireHarms(t, HoldLevel, harms...)
+	})
 
-func TestModelFindsTheFaultsOfLevel9(t *testing.T) {
-	t.Parallel()
-	requireHarms(t, RevocationLevel,
-		podForgotten, wrongOwner, olderDisputed, takenBackHarm("fee-recipient"))
+	t.Run("level 9", func(t *testing.T) {
+		t.Parallel()
+		requireHarms(t, RevocationLevel,
+			podForgotten, wrongOwner, olderDisputed, takenBackHarm("fee-recipient"))
+	})
 }
 
 // harmfulSeeds has, for each old level, histories that end in its harms. It only saves time: if

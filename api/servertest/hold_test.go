@@ -63,103 +63,106 @@ func TestHeldRequestWakesOnGrant(t *testing.T) {
 	})
 }
 
-func TestHeldRequestEndsAfterItsWait(t *testing.T) {
+func TestHeldRequestEnds(t *testing.T) {
 	t.Parallel()
-	timetest.Run(t, func(t *testing.T) {
-		h := seeded(t)
-		w, took := whileHeld(t, h, func() { h.node.generate() }) // a change, but no grant
-		require.Equal(t, http.StatusAccepted, w.Code)
-		require.Equal(t, "depositing", read[wire.PendingAllocation](t, w).Reason.Code,
-			"as of the end, not the beginning")
-		require.Equal(t, 30*time.Second, took)
-		require.Equal(t, 1, h.node.proposals())
-		require.Equal(t, 1, h.node.barriers)
-	})
-}
-
-// A request is answered when the reason changes, not when its text does.
-func TestHeldRequestEndsWhenReasonChanges(t *testing.T) {
-	t.Parallel()
-	timetest.Run(t, func(t *testing.T) {
-		h := seeded(t)
-		w, took := whileHeld(t, h, func() {
-			h.node.generate()
-			synctest.Wait()
-			require.Equal(t, 1, h.heldRequestCount(), "progress does not end the wait")
-			h.node.deposit("insufficient-funds", "block 1")
+	t.Run("after its wait", func(t *testing.T) {
+		t.Parallel()
+		timetest.Run(t, func(t *testing.T) {
+			h := seeded(t)
+			w, took := whileHeld(t, h, func() { h.node.generate() }) // a change, but no grant
+			require.Equal(t, http.StatusAccepted, w.Code)
+			require.Equal(t, "depositing", read[wire.PendingAllocation](t, w).Reason.Code,
+				"as of the end, not the beginning")
+			require.Equal(t, 30*time.Second, took)
+			require.Equal(t, 1, h.node.proposals())
+			require.Equal(t, 1, h.node.barriers)
 		})
-		require.Equal(t, http.StatusAccepted, w.Code)
-		require.Equal(t, "insufficient-funds", read[wire.PendingAllocation](t, w).Reason.Code)
-		require.Zero(t, took, "at once")
+	})
 
-		w, took = whileHeld(t, h, func() {
-			for block := range 5 {
-				<-time.After(time.Second)
-				h.node.deposit("insufficient-funds", fmt.Sprintf("block %d", block+2))
+	// A request is answered when the reason changes, not when its text does.
+	t.Run("when its reason changes", func(t *testing.T) {
+		t.Parallel()
+		timetest.Run(t, func(t *testing.T) {
+			h := seeded(t)
+			w, took := whileHeld(t, h, func() {
+				h.node.generate()
 				synctest.Wait()
-				require.Equal(t, 1, h.heldRequestCount(), "the same reason")
-			}
-			h.node.deposit("", "")
-		})
-		require.Equal(t, "depositing", read[wire.PendingAllocation](t, w).Reason.Code)
-		require.Equal(t, 5*time.Second, took)
-		require.Equal(t, 1, h.node.proposals(), "none of them proposes a command")
-	})
-}
-
-func TestHeldRequestEndsWhenSeedIsSet(t *testing.T) {
-	t.Parallel()
-	timetest.Run(t, func(t *testing.T) {
-		h := newHarness(t)
-		w, took := whileHeld(t, h, func() { require.NoError(t, h.node.installSeed("f")) })
-		require.Equal(t, "generating", read[wire.PendingAllocation](t, w).Reason.Code)
-		require.Zero(t, took)
-	})
-}
-
-func TestHeldRequestEndsOnShutdown(t *testing.T) {
-	t.Parallel()
-	timetest.Run(t, func(t *testing.T) {
-		h := seeded(t)
-		w, took := whileHeld(t, h, h.server.Stop)
-		require.Equal(t, http.StatusAccepted, w.Code)
-		require.Zero(t, took)
-		require.Equal(t, http.StatusAccepted, h.allocate("web-1", "u", 1, "?wait=30s").Code,
-			"no further request is held")
-		require.Zero(t, time.Since(time.Now()))
-	})
-}
-
-func TestHeldRequestEndsWithLeadership(t *testing.T) {
-	t.Parallel()
-	for name, c := range map[string]struct {
-		leader, api string
-		status      int
-	}{
-		"to another":    {"node-b", "https://b.example:7400", http.StatusTemporaryRedirect},
-		"to no node":    {"", "", http.StatusServiceUnavailable},
-		"to an unknown": {"node-c", "", http.StatusServiceUnavailable},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			timetest.Run(t, func(t *testing.T) {
-				h := seeded(t)
-				w, took := whileHeld(t, h, func() { h.node.becomeFollower(c.leader, c.api) })
-				require.Equal(t, c.status, w.Code)
-				require.LessOrEqual(t, took, leadershipLooks)
+				require.Equal(t, 1, h.heldRequestCount(), "progress does not end the wait")
+				h.node.deposit("insufficient-funds", "block 1")
 			})
-		})
-	}
-}
+			require.Equal(t, http.StatusAccepted, w.Code)
+			require.Equal(t, "insufficient-funds", read[wire.PendingAllocation](t, w).Reason.Code)
+			require.Zero(t, took, "at once")
 
-func TestHeldRequestEndsOnDisconnect(t *testing.T) {
-	t.Parallel()
-	timetest.Run(t, func(t *testing.T) {
-		h := seeded(t)
-		ctx, cancel := context.WithCancel(t.Context())
-		w, took := whileHeld(t, h, cancel, withContext(ctx))
-		require.Equal(t, clientGone, w.Code)
-		require.Zero(t, took)
+			w, took = whileHeld(t, h, func() {
+				for block := range 5 {
+					<-time.After(time.Second)
+					h.node.deposit("insufficient-funds", fmt.Sprintf("block %d", block+2))
+					synctest.Wait()
+					require.Equal(t, 1, h.heldRequestCount(), "the same reason")
+				}
+				h.node.deposit("", "")
+			})
+			require.Equal(t, "depositing", read[wire.PendingAllocation](t, w).Reason.Code)
+			require.Equal(t, 5*time.Second, took)
+			require.Equal(t, 1, h.node.proposals(), "none of them proposes a command")
+		})
+	})
+
+	t.Run("when the seed is set", func(t *testing.T) {
+		t.Parallel()
+		timetest.Run(t, func(t *testing.T) {
+			h := newHarness(t)
+			w, took := whileHeld(t, h, func() { require.NoError(t, h.node.installSeed("f")) })
+			require.Equal(t, "generating", read[wire.PendingAllocation](t, w).Reason.Code)
+			require.Zero(t, took)
+		})
+	})
+
+	t.Run("on shutdown", func(t *testing.T) {
+		t.Parallel()
+		timetest.Run(t, func(t *testing.T) {
+			h := seeded(t)
+			w, took := whileHeld(t, h, h.server.Stop)
+			require.Equal(t, http.StatusAccepted, w.Code)
+			require.Zero(t, took)
+			require.Equal(t, http.StatusAccepted, h.allocate("web-1", "u", 1, "?wait=30s").Code,
+				"no further request is held")
+			require.Zero(t, time.Since(time.Now()))
+		})
+	})
+
+	t.Run("with the leadership", func(t *testing.T) {
+		t.Parallel()
+		for name, c := range map[string]struct {
+			leader, api string
+			status      int
+		}{
+			"to another":    {"node-b", "https://b.example:7400", http.StatusTemporaryRedirect},
+			"to no node":    {"", "", http.StatusServiceUnavailable},
+			"to an unknown": {"node-c", "", http.StatusServiceUnavailable},
+		} {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				timetest.Run(t, func(t *testing.T) {
+					h := seeded(t)
+					w, took := whileHeld(t, h, func() { h.node.becomeFollower(c.leader, c.api) })
+					require.Equal(t, c.status, w.Code)
+					require.LessOrEqual(t, took, leadershipLooks)
+				})
+			})
+		}
+	})
+
+	t.Run("on disconnect", func(t *testing.T) {
+		t.Parallel()
+		timetest.Run(t, func(t *testing.T) {
+			h := seeded(t)
+			ctx, cancel := context.WithCancel(t.Context())
+			w, took := whileHeld(t, h, cancel, withContext(ctx))
+			require.Equal(t, clientGone, w.Code)
+			require.Zero(t, took)
+		})
 	})
 }
 

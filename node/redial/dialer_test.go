@@ -82,21 +82,24 @@ func reached(t *testing.T) (dns *nameServer, connect func() error) {
 	return dns, connect
 }
 
-func TestLastAddressIsUsedWhileDNSHangs(t *testing.T) {
+func TestLastAddressIsUsed(t *testing.T) {
 	t.Parallel()
-	dns, connect := reached(t)
-	dns.hang.Lock()
-	defer dns.hang.Unlock()
-	require.NoError(t, connect())
-	require.NoError(t, connect())
-	require.GreaterOrEqual(t, Fallbacks(), uint64(2))
-}
+	t.Run("while DNS hangs", func(t *testing.T) {
+		t.Parallel()
+		dns, connect := reached(t)
+		dns.hang.Lock()
+		defer dns.hang.Unlock()
+		require.NoError(t, connect())
+		require.NoError(t, connect())
+		require.GreaterOrEqual(t, Fallbacks(), uint64(2))
+	})
 
-func TestLastAddressIsUsedWhileDNSFails(t *testing.T) {
-	t.Parallel()
-	dns, connect := reached(t)
-	dns.code.Store(serverFailure)
-	require.NoError(t, connect())
+	t.Run("while DNS fails", func(t *testing.T) {
+		t.Parallel()
+		dns, connect := reached(t)
+		dns.code.Store(serverFailure)
+		require.NoError(t, connect())
+	})
 }
 
 func TestLateAnswerThatTheNameIsDeletedTakesEffect(t *testing.T) {
