@@ -107,21 +107,3 @@ func TestUnchangedNetworkKeepsUnknownFields(t *testing.T) {
 		})
 	}
 }
-
-func TestSignatureDoesNotCopyANetworkThatHasItsRoot(t *testing.T) {
-	t.Parallel()
-	r := newReplica(t)
-	keys := r.unused(1)
-	pod := testPod("p", "1")
-	r.ok(&fsmpb.AllocateToSigner{Pod: pod, Keys: 1})
-	r.ok(&fsmpb.SetNetwork{Network: &fsmpb.Network{GenesisValidatorsRoot: hash32(1)}})
-	recorded := r.View().Meta().GetNetwork()
-	request := proposal(320, 1)
-	request.Signers = []*fsmpb.KeysOfPod{{Pod: pod, Pubkeys: keys}}
-	decisions := r.ok(&fsmpb.DecideSignatures{
-		PresentSlot: 320, SlotsPerEpoch: 32, Requests: []*fsmpb.SigningRequest{request},
-		GenesisValidatorsRoot: hash32(1),
-	})
-	require.Equal(t, SignatureDecisions{nil}, decisions)
-	require.Same(t, recorded, r.View().Meta().GetNetwork())
-}

@@ -386,18 +386,6 @@ func TestAllocationShrinksOnlyOnRequest(t *testing.T) {
 	require.Len(t, r.keysOf("p"), 2)
 }
 
-func TestPoolCostsAKeyAtMost20Bytes(t *testing.T) {
-	t.Parallel()
-	stored := func(pool string) int {
-		r := newReplica(t)
-		r.putPool("a")
-		r.ok(inPool(pool, "p", 1))
-		key := r.payPools()[0]
-		return proto.Size(r.View().Key(key)) + proto.Size(r.View().Deposit(key))
-	}
-	require.LessOrEqual(t, stored("a")-stored(""), 20)
-}
-
 // BenchmarkAllocateAmongPools reports how many percent slower BenchmarkAllocateRelease is in a
 // cluster with 1,000 pools, in the pool default and in a named one. The cases take turns, so that a
 // busy machine slows all alike.

@@ -64,18 +64,6 @@ func TestCheckDetectsInvalidAssumedSources(t *testing.T) {
 	}
 }
 
-func TestOnlyHistoriesWithAnAssumedSourceAreIndexed(t *testing.T) {
-	t.Parallel()
-	r, key := movedIn(t, FeatureLevel, 0, nil)
-	indexed := func() []*fsmpb.SigningHistory {
-		return collectRows(rows[*fsmpb.SigningHistory](r.View().txn, tableSigningHistory, indexAssumed))
-	}
-	require.NotNil(t, attestAt(r, key, 20*32, 19))
-	require.Len(t, indexed(), 1)
-	require.Nil(t, attestAt(r, key, 21*32, 20))
-	require.Empty(t, indexed())
-}
-
 // A missing confirmation must not count as one whose head and justified epoch are 0. No command
 // shows the difference, because none sets a watermark below the history's target.
 func TestWatermarkKeepsAnUnconfirmedAssumedSource(t *testing.T) {

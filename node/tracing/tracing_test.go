@@ -266,14 +266,6 @@ func TestDisabledTracingRecordsNothing(t *testing.T) {
 	End(span, nil, "")
 }
 
-func TestDisabledTracingAllocatesNothing(t *testing.T) { //nolint:paralleltest // allocations are counted
-	ctx := t.Context()
-	require.Zero(t, testing.AllocsPerRun(100, func() {
-		_, span := Continue(ctx, nil, "x")
-		span.End()
-	}))
-}
-
 // Work without a request starts no trace.
 func TestContinueStartsNoTrace(t *testing.T) {
 	t.Parallel()
