@@ -140,7 +140,7 @@ func (c *Client) AllocateToSigner(
 		return nil, err
 	}
 	if !allocation.RemoteSigner {
-		return nil, fmt.Errorf("%w: keys for keystores, expected keys with the remote signer", ErrAnswer)
+		return nil, fmt.Errorf("%w: got keys for keystores, expected keys for the remote signer", ErrAnswer)
 	}
 	if err := checkAllocation(clusterID, request, c.minFence(request, options.MinFence), *allocation); err != nil {
 		return nil, err
@@ -171,7 +171,8 @@ func retryUntilDone(ctx context.Context, progress func(Progress)) (context.Conte
 func (c *Client) knownClusterID(ctx context.Context, options AllocateOptions, retryOptions call) (string, error) {
 	id, err := c.awaitClusterID(ctx, retryOptions)
 	if err == nil && options.ClusterID != "" && id != options.ClusterID {
-		err = fmt.Errorf("%w: from cluster %q, earlier ones from %q", ErrAnswer, id, options.ClusterID)
+		err = fmt.Errorf("%w: it is from cluster %q, but earlier answers were from %q",
+			ErrAnswer, id, options.ClusterID)
 	}
 	return id, err
 }
@@ -246,7 +247,7 @@ func (c *Client) checkClusterID(id string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.clusterID != "" && c.clusterID != id {
-		return fmt.Errorf("%w: from cluster %q, earlier ones from %q", ErrAnswer, id, c.clusterID)
+		return fmt.Errorf("%w: it is from cluster %q, but earlier answers were from %q", ErrAnswer, id, c.clusterID)
 	}
 	c.clusterID = id
 	return nil

@@ -49,7 +49,7 @@ func (c *Client) AuditPage(ctx context.Context, f AuditFilter, from int64) (wire
 		return page, fmt.Errorf("audit records: %w", err)
 	}
 	if page.NextFrom != 0 && (page.NextFrom <= from || len(page.Records) == 0) {
-		return page, fmt.Errorf("audit records: %w: its pages repeat", ErrAnswer)
+		return page, fmt.Errorf("audit records: %w: the server repeated a page", ErrAnswer)
 	}
 	return page, nil
 }

@@ -64,7 +64,7 @@ func (c *Client) confirmCluster(ctx context.Context, refusal error) error {
 		return fmt.Errorf("identify the cluster that rejected the lease: %w", err)
 	}
 	if id != known {
-		return fmt.Errorf("%w: from cluster %q, earlier ones from %q", ErrAnswer, id, known)
+		return fmt.Errorf("%w: it is from cluster %q, but earlier answers were from %q", ErrAnswer, id, known)
 	}
 	return refusal
 }

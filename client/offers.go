@@ -57,7 +57,7 @@ func (p Pool) depositData(
 			q.wait = derivationTime
 			answer, err := askPool[wire.DepositDataPage](ctx, p, what, q)
 			if answer.Next != 0 && answer.Next <= from {
-				err = fmt.Errorf("%w: its pages repeat", ErrAnswer)
+				err = fmt.Errorf("%w: the server repeated a page", ErrAnswer)
 			}
 			if !yield(answer, err) || err != nil || answer.Next == 0 {
 				return

@@ -138,7 +138,7 @@ func allPages[T any](page func(cursor string) ([]T, string, error)) iter.Seq2[T,
 				return
 			}
 			if seen[next] {
-				yield(none, fmt.Errorf("%w: its pages repeat", ErrAnswer))
+				yield(none, fmt.Errorf("%w: the server repeated a page", ErrAnswer))
 				return
 			}
 			seen[next] = true

@@ -116,7 +116,7 @@ func (c *Client) VerifySeal(ctx context.Context) ([]NodeSeal, error) {
 	})
 }
 
-var errNoURL = errors.New("no API URL to which credentials may be sent")
+var errNoURL = errors.New("the member has no API URL that is safe to send credentials to")
 
 func eachMember(
 	ctx context.Context, c *Client, do func(context.Context, *url.URL, *NodeSeal) error,

@@ -55,7 +55,7 @@ func checkAllocation(clusterID string, asked wire.AllocationRequest, minFence in
 	case int64(len(a.Keys)) < asked.Keys:
 		return fmt.Errorf("%w: %d keys, expected %d", ErrAnswer, len(a.Keys), asked.Keys)
 	case a.Fence < minFence:
-		return fmt.Errorf("%w: fence %d, but %d was seen before: the server's state is outdated",
+		return fmt.Errorf("%w: it has fence %d, but an earlier answer had %d: the server's state is outdated",
 			ErrAnswer, a.Fence, minFence)
 	}
 	return nil
@@ -93,7 +93,8 @@ func openKeys(
 		return nil, fmt.Errorf("%w: invalid secrets", ErrAnswer)
 	}
 	if secrets.Fence != fence {
-		return nil, fmt.Errorf("%w: secrets with fence %d, allocation with fence %d", ErrAnswer, secrets.Fence, fence)
+		return nil, fmt.Errorf("%w: the secrets have fence %d, but the allocation has fence %d",
+			ErrAnswer, secrets.Fence, fence)
 	}
 	if len(secrets.Keys) != len(pubkeys) {
 		return nil, fmt.Errorf("%w: %d keys, but %d secrets", ErrAnswer, len(pubkeys), len(secrets.Keys))

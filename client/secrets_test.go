@@ -106,7 +106,7 @@ func TestAllocationRejectsInconsistentAnswers(t *testing.T) {
 		{"lower fence", func(o *wire.Allocation, i *wire.AllocationSecrets) {
 			o.Fence = 4
 			i.Fence = 4
-		}, "5 was seen"},
+		}, "an earlier answer had 5"},
 		{"fences differ", func(_ *wire.Allocation, i *wire.AllocationSecrets) { i.Fence++ }, "fence"},
 		{"other order outside", func(o *wire.Allocation, _ *wire.AllocationSecrets) {
 			slices.Reverse(o.Keys)

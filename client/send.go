@@ -132,7 +132,7 @@ func (c *Client) request(ctx context.Context, target *url.URL, q call) (*http.Re
 	}
 	request, err := http.NewRequestWithContext(ctx, q.method, target.String(), bytes.NewReader(q.body))
 	if err != nil {
-		return nil, fatalError{fmt.Errorf("make request: %w", err)}
+		return nil, fatalError{fmt.Errorf("create request: %w", err)}
 	}
 	request.Header.Set("Accept", cmp.Or(q.accept, mediaJSON)+", application/problem+json")
 	request.Header.Set("User-Agent", c.config.UserAgent)

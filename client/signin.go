@@ -44,7 +44,7 @@ func (c *Client) BeginSignIn(ctx context.Context, port uint16) (*SignIn, error) 
 	page, err := doAs[wire.SignInPage](ctx, c, call{method: http.MethodGet, path: commandLinePath})
 	if IsType(err, TypeNotFound) {
 		return nil, fmt.Errorf(
-			"the server offers no sign-in with a company account, which needs version 0.6.0 and OIDC: %w",
+			"the server does not offer sign-in with a company account, which needs version 0.6.0 and OIDC: %w",
 			err)
 	}
 	if err != nil {
@@ -97,8 +97,9 @@ func (s *SignIn) Finish(ctx context.Context, query url.Values) (Token, error) {
 	// browser to another cluster's sign-in page, in order to obtain a code for that cluster.
 	for _, server := range s.client.candidates() {
 		if !slices.ContainsFunc(query["server"], func(issuer string) bool { return hasOrigin(issuer, server) }) {
-			return "", fmt.Errorf("the browser signed in at %.200q, which does not know the address %s: "+
-				"if that is the right cluster, give its address as the server", query.Get("server"), origin(server))
+			return "", fmt.Errorf("the browser signed in at %.200q, which does not list %s among its addresses: "+
+				"if that is the right cluster, give its address as the server",
+				query.Get("server"), origin(server))
 		}
 	}
 	code := wire.SignInCode{Code: query.Get("code"), Verifier: string(s.verifier)}

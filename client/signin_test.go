@@ -31,9 +31,9 @@ func TestCodeGoesOnlyToTheClusterThatIssuedIt(t *testing.T) {
 	require.NotContains(t, attempt.URL, string(attempt.verifier))
 
 	for reason, query := range map[string]url.Values{
-		"another sign-in":           {"state": {"guessed"}, "code": {"c"}, "server": {server.URL}},
-		"canceled":                  {"state": {attempt.state}},
-		"does not know the address": {"state": {attempt.state}, "code": {"c"}, "server": {"https://keys.example"}},
+		"another sign-in":     {"state": {"guessed"}, "code": {"c"}, "server": {server.URL}},
+		"canceled":            {"state": {attempt.state}},
+		"among its addresses": {"state": {attempt.state}, "code": {"c"}, "server": {"https://keys.example"}},
 	} {
 		_, err := attempt.Finish(t.Context(), query)
 		require.ErrorContains(t, err, reason)

@@ -63,7 +63,8 @@ func (g TokenGrant) checkLimits() error {
 	hasValue := func(limit string) bool { return len(limits[limit]) > 0 }
 	for _, limit := range wire.UnsafeLimits(hasValue) {
 		if limits[limit] != nil && !hasValue(limit) {
-			return fmt.Errorf("%w: the list of %s is empty, so token %s would reach all: name some, or pass nil",
+			return fmt.Errorf(
+				"%w: the list of %s is empty, so token %s would be valid for all of them: name some, or pass nil",
 				ErrRequest, limit, g.Name)
 		}
 	}
@@ -97,7 +98,7 @@ func (c *Client) CreateToken(ctx context.Context, token Token, to TokenGrant) (w
 		return made, fmt.Errorf("create token %s: %w", to.Name, err)
 	}
 	if made.ID != hex.EncodeToString(hash[:8]) {
-		return made, fmt.Errorf("%w: created another token, %q", ErrAnswer, made.ID)
+		return made, fmt.Errorf("%w: the server created a different token, %q", ErrAnswer, made.ID)
 	}
 	return made, nil
 }

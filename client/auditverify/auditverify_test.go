@@ -222,7 +222,7 @@ func TestManipulatedFilesAreDetected(t *testing.T) {
 			"another one",
 		},
 		"rewritten": {other.Lines(), "history was rewritten"},
-		"its first": {lines(first.Lines(), 5, 12), "record 5 differs between cluster and file"},
+		"its first": {lines(first.Lines(), 5, 12), "record 5 differs between the cluster and the file"},
 		"more than is": {
 			slices.Concat(text, func() []byte { l := clienttest.NewAuditLog(13); return lines(l.Lines(), 13, 13) }()),
 			"the log was truncated",

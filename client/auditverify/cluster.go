@@ -134,7 +134,7 @@ func (v *clusterVerifier) verifyRecord(each wire.AuditRecord) error {
 		return err
 	}
 	if first, shipped := v.runStarts[r.Seq]; shipped && !reflect.DeepEqual(first, r) {
-		return fmt.Errorf("%w: record %d differs between cluster and file", ErrDifferent, r.Seq)
+		return fmt.Errorf("%w: record %d differs between the cluster and the file", ErrDifferent, r.Seq)
 	}
 	if r.Seq == v.fileEnd+1 {
 		v.next = r
@@ -177,7 +177,7 @@ func (v *clusterVerifier) checkMissingRecords(s *Shipped) error {
 				"give the files that contain it (--file), or a newer head", ErrAgedOut, h.Seq))
 		default:
 			v.Notes = append(v.Notes, fmt.Sprintf(
-				"the cluster no longer keeps the files' records up to %d: only their own chain was verified",
+				"the cluster no longer keeps the records up to %d, so they were verified only within the files",
 				h.Seq))
 		}
 	}

@@ -78,13 +78,14 @@ func (s *Shipped) checkLag(r *Report, next audit.Record, b Bounds) error {
 	}
 	switch behind := b.Newest.Seq - end; {
 	case behind <= b.MaxLag:
-		r.Notes = append(r.Notes, fmt.Sprintf("the newest %d records, up to %d, are missing in the files, as allowed",
+		r.Notes = append(r.Notes, fmt.Sprintf(
+			"the files lack the newest %d records, up to %d, which is within the allowed lag",
 			behind, b.Newest.Seq))
 	case next.Seq == end+1 && b.Asked.Sub(time.UnixMilli(next.WallMs)).Abs() <= shippingGracePeriod:
 		r.Notes = append(r.Notes, fmt.Sprintf("records %d to %d are not in the files yet: they are newer than %s",
 			end+1, b.Newest.Seq, shippingGracePeriod))
 	default:
-		return fmt.Errorf("%w: the file ends at record %d, the cluster's newest is %d: "+
+		return fmt.Errorf("%w: the file ends at record %d, but the cluster's newest is %d: "+
 			"the file was truncated, or its node is stopped",
 			ErrIncomplete, end, b.Newest.Seq)
 	}

@@ -18,7 +18,7 @@ func TestTruncatedFilesAreDetected(t *testing.T) {
 	text := l.Lines()
 	l.Drop(3)
 	declaredGap := gapLine(t, audit.Gap{First: 1, Last: 9, Anchor: l.Records[5].Hash, Reason: "x"})
-	const late = "the file ends at record 15, the cluster's newest is 23: " +
+	const late = "the file ends at record 15, but the cluster's newest is 23: " +
 		"the file was truncated, or its node is stopped"
 	for name, test := range map[string]struct {
 		files     [][]byte

@@ -28,8 +28,9 @@ func (s *Shipped) reportDiscarded(r *Report, ofCluster []restore) {
 		seen[restored.head().String()] = true
 		r.Gaps = append(r.Gaps, s.lostBy(restored)...)
 		if !restored.sameCluster {
-			r.Notes = append(r.Notes, fmt.Sprintf("restore %d was into another cluster, which cannot know where the "+
-				"original's log ended: only a saved head shows that the files have its end", restored.number))
+			r.Notes = append(r.Notes, fmt.Sprintf("restore %d went into another cluster, which cannot know where the "+
+				"original log ended: only a saved head can prove that the files contain its end",
+				restored.number))
 		}
 	}
 }
@@ -54,11 +55,12 @@ func (s *Shipped) lostBy(r restore) []audit.Gap {
 	case begins <= first:
 		return nil
 	case begins <= r.replaced.Seq:
-		return r.gap(first, begins-1, "no file has them")
+		return r.gap(first, begins-1, "no file contains them")
 	case before != nil && before.end() < r.replaced.Seq:
 		return r.gap(max(first, before.end()+1), r.replaced.Seq, endsEarly)
 	default:
-		return r.gap(first, r.replaced.Seq, "no file has their end: give the files from before the restore too")
+		return r.gap(first, r.replaced.Seq,
+			"no file contains the last of them: give the files from before the restore too")
 	}
 }
 

@@ -98,7 +98,7 @@ func ReadFiles(files []File, savedHeads []audit.Head) (*Shipped, error) {
 	}
 	for _, h := range r.unseen {
 		if _, found := r.hashOf(h.Seq); found {
-			return nil, fmt.Errorf("%w: record %s was saved, and has another hash in the files", ErrDifferent, h)
+			return nil, fmt.Errorf("%w: the saved record %s has a different hash in the files", ErrDifferent, h)
 		}
 	}
 	return r.Shipped, nil
@@ -130,7 +130,8 @@ func (r *fileReader) readFile(f File) error {
 		firstLine = false
 	}
 	if firstLine {
-		return fmt.Errorf("%w: the file is empty: truncated, or just rotated (then omit it)", ErrIncomplete)
+		return fmt.Errorf("%w: the file is empty: it was truncated, or just rotated; omit a rotated file",
+			ErrIncomplete)
 	}
 	return nil
 }
@@ -215,7 +216,7 @@ func (r *fileReader) readRecord(rec audit.Record, firstLine bool) error {
 // replaceHistory sets the current history aside and begins a new one. It is called when the
 // sequence numbers start over.
 func (r *fileReader) replaceHistory(unexplained error) {
-	r.addNote("%s: another history follows record %d; the records until there are not compared with the cluster",
+	r.addNote("%s: the log starts over after record %d, so the earlier records are not compared with the cluster",
 		r.name, r.end())
 	r.replaced = append(r.replaced, replacedHistory{r.history, fmt.Errorf("%s: %w", r.name, unexplained)})
 	r.history = history{}

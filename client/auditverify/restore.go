@@ -96,7 +96,7 @@ func (old *replacedHistory) check(later *history, adjacent bool) error {
 		before = old.restores[n-1].number
 	}
 	if adjacent && r.sameCluster && r.number == before+1 && old.contradicts(r.replaced) {
-		return fmt.Errorf("%w: restore %d replaced a history that ended at %s, but the files have another record %d",
+		return fmt.Errorf("%w: restore %d replaced a history that ended at %s, but record %d in the files is different",
 			ErrDifferent, r.number, r.replaced, r.replaced.Seq)
 	}
 	return nil

@@ -95,7 +95,7 @@ func TestRestoreHidesNoManipulation(t *testing.T) {
 		"discarded records rewritten": {
 			[][]byte{fileOf(t, rewritten(old, 8), now)},
 			nil,
-			"the files have another record 12",
+			"record 12 in the files is different",
 		},
 		"no further restore": {
 			[][]byte{fileOf(t, old, rewritten(now, 7), now)},
@@ -111,7 +111,7 @@ func TestRestoreHidesNoManipulation(t *testing.T) {
 		"head of neither history": {
 			[][]byte{fileOf(t, old, now)},
 			[]audit.Head{headOf(rewritten(old, 6).Records[7])},
-			"has another hash in the files",
+			"has a different hash in the files",
 		},
 		"discarded head, no file": {nil, []audit.Head{old.Head()}, "reports that restore 1, by ops"},
 		"its number used again":   {nil, []audit.Head{headOf(old.Records[7])}, "reports that restore 1, by ops"},

@@ -101,7 +101,8 @@ func TestAllocateMoreAndFewer(t *testing.T) {
 
 	got := sh.run(t, allocateArgs(dir, "a", "1", "teku")...)
 	require.Zero(t, got.code, got.err)
-	require.Contains(t, got.out, "holds 2 keys, fence 1 (1 requested: a pod gets all keys that it holds)")
+	require.Contains(t, got.out,
+		"holds 2 keys, fence 1 (1 requested, but a pod always gets all the keys that it holds)")
 	require.Equal(t, before, files(t, dir))
 
 	got = sh.run(t, allocateArgs(dir, "a", "3", "teku")...)
@@ -263,7 +264,7 @@ func TestAllocateWarnsOfDepositsWhileImportedKeysWait(t *testing.T) {
 
 	cluster.LackMoney()
 	dir.put("more.json", cheapKeystore(t, foreignKey(t, 9), "p"))
-	require.Contains(t, sh.run(t, "keys", "import", dir.path).err, "the cluster pays deposits for new ones")
+	require.Contains(t, sh.run(t, "keys", "import", dir.path).err, "the cluster pays deposits for new keys")
 }
 
 func TestAllocateRejectsADamagedClaim(t *testing.T) {
@@ -473,10 +474,12 @@ func TestAllocateNamesSettingsThatThePoolNoLongerHas(t *testing.T) {
 				require.Empty(t, warnings())
 				sh.prints(t, applyPool(t, "gasLimit: 45000000", ""))
 				require.Regexp(t,
-					`^warning: pool acme has no gasLimit, but the client's files have 45000000: .*\n$`, warnings())
+					`^warning: pool acme has no gasLimit, but the client's files still have 45000000: .*\n$`,
+					warnings())
 				sh.prints(t, applyPool(t, `feeRecipient: "`+fees+`"`, ""))
 				require.Regexp(t,
-					`^warning: pool acme has no feeRecipient, but the client's files have `+fees+`: .*\n$`, warnings())
+					`^warning: pool acme has no feeRecipient, but the client's files still have `+fees+`: .*\n$`,
+					warnings())
 			})
 		}
 	}
@@ -494,7 +497,7 @@ func TestAllocateWarnsUntilTheKeptSettingIsRemoved(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, []byte("\ufeffdefaultGasLimit: 50000000 # mine\r\n"), 0o600))
 	for range 2 {
 		require.Contains(t, sh.run(t, args...).err,
-			"have 50000000: unless you want that, remove defaultGasLimit in "+path)
+			"have 50000000: unless this is intended, remove defaultGasLimit in "+path)
 	}
 	require.NoError(t, os.WriteFile(path, []byte("defaultGasLimit:\n"), 0o600))
 	require.Empty(t, sh.run(t, args...).err)

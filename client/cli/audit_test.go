@@ -110,13 +110,14 @@ func TestAuditVerifyDetectsTruncatedFiles(t *testing.T) {
 			sh,
 			[]string{"--file", without(0, 8)},
 			ExitFailure, "15 records of files verified, from 1 to 15; the cluster's newest is 23\n",
-			"the file ends at record 15, the cluster's newest is 23: the file was truncated, or its node is stopped",
+			"the file ends at record 15, but the cluster's newest is 23: " +
+				"the file was truncated, or its node is stopped",
 		},
 		"end is allowed": {
 			sh,
 			[]string{"--max-lag", "8", "--file", without(0, 8)},
 			0,
-			"note: the newest 8 records, up to 23, are missing in the files, as allowed\n", "",
+			"note: the files lack the newest 8 records, up to 23, which is within the allowed lag\n", "",
 		},
 		"beginning": {
 			sh,

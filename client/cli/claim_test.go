@@ -237,7 +237,7 @@ func TestAllocateRejectsAnOlderFence(t *testing.T) {
 	fence = 8
 	got := sh.run(t, args...)
 	require.Equal(t, ExitFailure, got.code)
-	require.Contains(t, got.err, "fence 8, but 9 was seen before")
+	require.Contains(t, got.err, "fence 8, but an earlier answer had 9")
 	require.Equal(t, before, files(t, dir))
 	fence = 10
 	require.Zero(t, sh.run(t, args...).code)
@@ -253,6 +253,6 @@ func TestAllocateRejectsAnOlderFence(t *testing.T) {
 	}
 	got = at(other).run(t, args...)
 	require.Equal(t, ExitFailure, got.code)
-	require.Contains(t, got.err, `from cluster "another", earlier ones from "b3f0c1de-test"`)
+	require.Contains(t, got.err, `from cluster "another", but earlier answers were from "b3f0c1de-test"`)
 	require.Zero(t, posts(other), "no keys were requested, or paid for")
 }

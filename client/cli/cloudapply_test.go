@@ -172,5 +172,5 @@ func TestUpdateFlagWarnsIfTheCloudIsNotLive(t *testing.T) {
 	t.Parallel()
 	_, sh := described(t)
 	require.Contains(t, sh.run(t, strings.Fields("clouds roles add shop web view --update")...).err,
-		"reaches no cluster")
+		"is not applied to any cluster")
 }

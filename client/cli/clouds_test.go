@@ -195,7 +195,7 @@ func TestCloudChangesDoNotLiftLimits(t *testing.T) {
 		"clouds change shop web --label a=b", "clouds users delete shop web bob", "clouds get shop web")
 	require.NotContains(t, shown, "edit")
 	require.Contains(t, shown, "enforce=restricted")
-	require.Contains(t, sh.fails(t, "clouds users delete shop web alice"), "a cloud needs a user")
+	require.Contains(t, sh.fails(t, "clouds users delete shop web alice"), "a cloud needs at least one user")
 	require.Equal(t, ExitUsage, sh.run(t, "clouds", "roles", "add", "shop", "web", "edit", "--users", "").code)
 }
 

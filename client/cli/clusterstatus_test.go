@@ -72,7 +72,8 @@ func TestClusterStatusShowsHealth(t *testing.T) {
 			},
 		},
 		"only a follower is reachable": {
-			"n1", [3]wire.Node{unknown, unknown, unknown}, [3]string{ready}, ExitOK, []string{"as known to a follower"},
+			"n1", [3]wire.Node{unknown, unknown, unknown}, [3]string{ready}, ExitOK,
+			[]string{"according to a follower"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

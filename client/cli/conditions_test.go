@@ -70,7 +70,7 @@ func TestRecordedExitIsSubmittedDespiteALostAnswer(t *testing.T) {
 	got := sh.run(t, "keys", "exit", key, "--yes")
 	require.Zero(t, got.code, got.err)
 	require.Contains(t, got.out, "submitted")
-	require.Contains(t, got.err, "warning: 1 exit submitted, which the cluster keeps sending")
+	require.Contains(t, got.err, "warning: 1 exit submitted; the cluster keeps sending")
 }
 
 func TestStakeChangeThatCannotBeReadHasNotFailed(t *testing.T) {

@@ -53,7 +53,7 @@ func TestConfirmChainNeedsOperatorConfirmation(t *testing.T) {
 func TestConfirmChainWarnsOfAHigherJustifiedEpoch(t *testing.T) {
 	t.Parallel()
 	const command = "keys history confirm-chain"
-	const warning = "called epoch 20 justified, but the chain has justified only epoch 6"
+	const warning = "reported epoch 20 as justified, but the chain has justified only epoch 6"
 	cluster := clienttest.Start(t, 1)
 	var highest, confirmations atomic.Int64
 	highest.Store(20)
@@ -123,6 +123,6 @@ func TestAllocateWarnsOfAFileThatStopsAttestations(t *testing.T) {
 	}
 	got = at(cluster).run(t, args...)
 	require.Zero(t, got.code, got.err)
-	require.Contains(t, got.err, "called epoch 20 justified, but the chain has justified only epoch 6")
+	require.Contains(t, got.err, "reported epoch 20 as justified, but the chain has justified only epoch 6")
 	require.Contains(t, got.err, "until the chain justifies epoch 20. Voting without the file can get its keys slashed")
 }

@@ -27,7 +27,7 @@ func TestConfirmStoppedSaysWhenTheQuarantineEnds(t *testing.T) {
 		"in quarantine until about 2099-01-01T00:00:00Z": listing(wire.Key{Pubkey: key, QuarantineEndsAt: end}),
 		"in quarantine until it ends":                    listing(wire.Key{Pubkey: key, RestsUntil: "until it ends"}),
 		"the quarantine has ended":                       listing(wire.Key{Pubkey: "0x01", QuarantineEndsAt: end}),
-		"cannot read when the quarantine ends":           http.NotFound,
+		"cannot determine when the quarantine ends":      http.NotFound,
 	} {
 		cluster := clienttest.Start(t, 1)
 		cluster.ImportKeys(foreignKey(t, 0))

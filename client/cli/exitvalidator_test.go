@@ -130,7 +130,7 @@ func TestExitsAreSignedInAdvance(t *testing.T) {
 	require.Equal(t, ExitFailure, got.code)
 	require.Regexp(t, `^.*"validator_index":"3".*\n.*"validator_index":"1".*\n$`, got.out)
 	require.Contains(t, got.err, "no exit was signed for 1 key")
-	require.Contains(t, got.err, "1 of 2 validators cannot exit now: a signed exit is valid from")
+	require.Contains(t, got.err, "1 of 2 validators cannot exit now: a signed exit becomes valid")
 
 	sh.rejects(t, "keys exit --yes --pool acme", ExitFailure, "1 of 3 validators cannot exit now: nothing was signed")
 	sh.rejects(t, "keys exit --yes --pool default "+list[1], ExitFailure, "is not in pool default")
@@ -145,7 +145,7 @@ func TestExitsAreWrittenToAFolder(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "exits")
 	password := writeFile(t, "correct horse")
 	line := "keys exit --yes --pool acme --out " + dir
-	sh.rejects(t, line+" --password-file "+writeFile(t, "correct horse\n"), ExitUsage, "has a line end")
+	sh.rejects(t, line+" --password-file "+writeFile(t, "correct horse\n"), ExitUsage, "contains a newline")
 	require.Equal(t, "1 signed exit written to "+dir+", 0 kept\n",
 		sh.prints(t, line+" --count 1 --password-file "+password))
 	oldest := contentOf(t, filepath.Join(dir, list[1]+".json"))

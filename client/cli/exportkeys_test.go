@@ -62,9 +62,9 @@ func TestRefusedExportRetiresNothing(t *testing.T) {
 	sh := at(cluster)
 	out := filepath.Join(t.TempDir(), "out")
 	for want, args := range map[string][]string{
-		"not confirmed": {"--out", out},
-		"in quarantine": {"--out", out, "--yes", imported.PublicKey().String()},
-		"no manifest":   {"--out", filepath.Dir(writeFile(t, "other")), "--yes"},
+		"not confirmed":          {"--out", out},
+		"in quarantine":          {"--out", out, "--yes", imported.PublicKey().String()},
+		"no Keysteward manifest": {"--out", filepath.Dir(writeFile(t, "other")), "--yes"},
 	} {
 		sh.stdin = strings.NewReader("yes\n")
 		got := sh.run(t, append([]string{"keys", "export", key, "--layout", "teku"}, args...)...)

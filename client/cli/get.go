@@ -74,7 +74,7 @@ func withKinds(a *kit.App, verb, pods *cobra.Command) *cobra.Command {
 // acceptAllNamespaces lets kinds without a namespace ignore -A, as kubectl does.
 func acceptAllNamespaces(cmd *cobra.Command) {
 	if cmd.Flags().Lookup(kit.FlagAllNamespaces) == nil {
-		cmd.Flags().BoolP(kit.FlagAllNamespaces, "A", false, "change nothing, because this kind has no namespace")
+		cmd.Flags().BoolP(kit.FlagAllNamespaces, "A", false, "ignored, because this kind has no namespace")
 		_ = cmd.Flags().MarkHidden(kit.FlagAllNamespaces)
 		kit.WithoutVariable(cmd, kit.FlagAllNamespaces)
 	}
@@ -139,7 +139,7 @@ func listOrShow(group *cobra.Command, showVerb string) *cobra.Command {
 			return nil
 		}
 		if flag := foreignFlag(cmd, show, list); flag != "" {
-			return kit.Usagef("--%s is for lists: omit it, or the name", flag)
+			return kit.Usagef("--%s applies only to lists: omit the flag or the name", flag)
 		}
 		return show.Args(cmd, args)
 	}

@@ -289,9 +289,9 @@ func TestDescribeWorksIfItsAdviceFails(t *testing.T) {
 		return true
 	}
 	for wantText, answer := range map[string]func(int, http.ResponseWriter, *http.Request) bool{
-		"this needs servers from 0.10.0": refuse(http.StatusNotFound, client.TypeNotFound, "no such path"),
-		"not for you":                    refuse(http.StatusForbidden, "forbidden", "not for you"),
-		"no server answered in time":     hang,
+		"this needs servers of version 0.10.0": refuse(http.StatusNotFound, client.TypeNotFound, "no such path"),
+		"not for you":                          refuse(http.StatusForbidden, "forbidden", "not for you"),
+		"no server answered in time":           hang,
 	} {
 		t.Run(wantText, func(t *testing.T) {
 			t.Parallel()
@@ -347,10 +347,10 @@ func TestGetPodsShowsNoHealthForForeignPods(t *testing.T) {
 	sh.columns = 200
 	listed := sh.prints(t, "get pods")
 	require.Regexp(t, `(?s)validator-0.*\n1 pod;`, listed)
-	require.NotRegexp(t, "validator-1|may not see", listed)
-	require.Contains(t, sh.prints(t, "get pod validator-1"), "You may not see")
+	require.NotRegexp(t, "validator-1|not allowed to see", listed)
+	require.Contains(t, sh.prints(t, "get pod validator-1"), "You are not allowed to see")
 	described := sh.prints(t, "describe pod validator-1")
-	require.Contains(t, described, "You may not see the health and events of default/validator-1")
+	require.Contains(t, described, "You are not allowed to see the health and events of default/validator-1")
 	require.NotRegexp(t, "Not known|recent events|Latest events", described)
-	require.NotContains(t, sh.prints(t, "describe pod validator-0"), "may not see")
+	require.NotContains(t, sh.prints(t, "describe pod validator-0"), "not allowed to see")
 }

@@ -124,7 +124,7 @@ func TestImportEMCOAddresses(t *testing.T) {
 	loggedIn(t, cluster).prints(t, line+" --context prod --dcm "+address+"/v2/")
 	shell{}.prints(t, line+" --to "+cluster.URLs()[0]+" --token-file "+cluster.TokenFile())
 	shell{}.rejects(t, line, ExitUsage, "--to is required")
-	sh.rejects(t, "clouds import-emco", ExitUsage, "URL of EMCO")
+	sh.rejects(t, "clouds import-emco", ExitUsage, "that of EMCO")
 	require.NotContains(t, sh.fails(t, line+" --emco-token-file "+writeFile(t, "")), " --token-file")
 	sh.rejects(t, line+" --clm emco:9061", ExitUsage, "--clm: expected a URL")
 	sh.rejects(t, line+" --clm "+address+"/other", ExitFailure, "with --clm and --dcm")

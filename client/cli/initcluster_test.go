@@ -108,7 +108,7 @@ func TestInitErrors(t *testing.T) {
 		wantText string
 	}{
 		{"no terminal", []string{"--yes"}, ExitUsage, "use --mnemonic-out"},
-		{"both files", []string{"--mnemonic-file", "a", "--mnemonic-out", "b"}, ExitUsage, "omit it"},
+		{"both files", []string{"--mnemonic-file", "a", "--mnemonic-out", "b"}, ExitUsage, "omit either"},
 		{"no such file", []string{"--mnemonic-file", "/nowhere"}, ExitFailure, "/nowhere"},
 		{"wrong checksum", []string{
 			"--mnemonic-file", writeFile(t, strings.Replace(words, "about", "zoo", 1)),
@@ -335,7 +335,7 @@ func TestPassphraseFileEncodings(t *testing.T) {
 		require.Zero(t, got.code, "%s: %s", name, got.err)
 		require.Equal(t, clean.out, got.out, name)
 		if name != "decomposed" {
-			require.Contains(t, got.err, "earlier versions used every byte", name)
+			require.Contains(t, got.err, "Earlier versions used every byte", name)
 			require.Empty(t, first(content, "--quiet").err, name)
 			earlier := first(content, "--mnemonic-passphrase-exact")
 			require.Zero(t, earlier.code, earlier.err)
@@ -345,7 +345,7 @@ func TestPassphraseFileEncodings(t *testing.T) {
 	blank := first("pä ss \n")
 	require.Zero(t, blank.code, blank.err)
 	require.NotEqual(t, clean.out, blank.out)
-	require.Contains(t, blank.err, "ends with a space, which is used")
+	require.Contains(t, blank.err, "ends with a space, which is part of the passphrase")
 	for content, wantText := range map[string]string{
 		"caf\xe9": "code page", "c\x00a\x00": "UTF-16 without a byte-order mark", "": "empty", "\r\n": "empty",
 		"passphrase:\nsecret\n": "more than one line", "sec\u200bret": "invisible", "caf\ufffd": "lost",

@@ -108,8 +108,8 @@ func TestListsOfKeys(t *testing.T) {
 		"pubkey\n" + secret:    "line 2, column pubkey: malformed",
 		"007":                  "give all of its digits",
 		"7," + a:               "has public keys and numbers",
-		"250,850":              "can be one validator index or several",
-		"250'850":              "can be one validator index or several",
+		"250,850":              "could be one validator index or several",
+		"250'850":              "could be one validator index or several",
 		"7\n8":                 "no key of the cluster has the validator index 8",
 	} {
 		retired, got := retire(list, "--keys-file", "-")
@@ -145,5 +145,5 @@ func TestNumberIsNeverTakenForAnotherKey(t *testing.T) {
 		require.Contains(t, sh.prints(t, "keys show "+name), key.Pubkey, name)
 	}
 	sh.rejects(t, "deposits top-up 900,index:3 --amount-eth 1", ExitUsage, "takes one public key, got 2")
-	sh.rejects(t, "deposits consolidate "+derived.Pubkey+" --into 900", ExitUsage, "--into is the same key")
+	sh.rejects(t, "deposits consolidate "+derived.Pubkey+" --into 900", ExitUsage, "--into names the same key")
 }

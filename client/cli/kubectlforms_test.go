@@ -89,7 +89,7 @@ func TestSeedIndexIsNotTakenForAValidatorIndex(t *testing.T) {
 	t.Parallel()
 	sh := at(clusterWithKeys(t))
 	require.Contains(t, sh.prints(t, "get keys"), "INDEX is the index in the seed, as in seed:2")
-	sh.rejects(t, "keys show index:2", ExitFailure, "write seed:2;")
+	sh.rejects(t, "keys show index:2", ExitFailure, "write seed:2.")
 	require.Regexp(t, `index in the seed +2 \(seed:2\)`, sh.prints(t, "keys show seed:2"))
 }
 

@@ -57,7 +57,7 @@ func TestPrysmReadsWhatItImports(t *testing.T) {
 	require.NoError(t, os.Mkdir(imported, 0o700))
 	require.Contains(t, sh.run(t, args...).err, "Prysm would ignore what it imports")
 	require.NoError(t, os.WriteFile(filepath.Join(data, "validator.db"), nil, 0o600))
-	require.Contains(t, sh.run(t, args...).err, "has Prysm's complete database")
+	require.Contains(t, sh.run(t, args...).err, "has Prysm's complete slashing database")
 }
 
 func TestSlashingProtectionMustBeAFile(t *testing.T) {

@@ -61,7 +61,7 @@ func TestChangesOfMembersEndWithAdvice(t *testing.T) {
 		afterJoin    = " --peers m1=m1:8300,n1=n1:8300,n2=n2:8300\n"
 		afterRemoval = " --peers m1=m1:8300,n1=n1:8300\n"
 		retire       = "disable its service before you delete its data folder"
-		proxies      = "--signer of every signer-proxy must have the remaining members: m1, n1."
+		proxies      = "--signer of every signer-proxy to the remaining members: m1, n1."
 	)
 	tpms := changingCluster{keys: []wire.SealKey{
 		{ID: "file:0f", Kind: "file", Wraps: true},
@@ -83,7 +83,7 @@ func TestChangesOfMembersEndWithAdvice(t *testing.T) {
 		"join":                 {changingCluster{keys: shared}, join, []string{afterJoin}},
 		"join without waiting": {changingCluster{keys: shared}, join + " --no-wait", []string{afterJoin}},
 		"join with a new TPM":  {tpms, join, []string{"machine, then run: keysteward seal add tpm:03\n", afterJoin}},
-		"join with a new file": {otherFile, join, []string{"well, then run: keysteward seal add file:03", afterJoin}},
+		"join with a new file": {otherFile, join, []string{"then run: keysteward seal add file:03", afterJoin}},
 		"join, and keys hang":  {changingCluster{}, join, []string{"keysteward seal add", afterJoin}},
 		"remove":               {changingCluster{keys: shared}, remove, []string{retire, proxies, afterRemoval}},
 		"remove a TPM":         {tpms, remove, []string{"seal remove tpm:02\n", retire, proxies, afterRemoval}},

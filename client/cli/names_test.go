@@ -91,7 +91,7 @@ var nameUses = map[string][]string{
 	},
 	"clouds kv list": {"get kv NAME", "clouds kv update NAME --set c=d", "clouds kv delete NAME"},
 	"clouds users list": {
-		"get user NAME", "clouds users add NAME", "clouds users delete NAME ! a cloud needs a user",
+		"get user NAME", "clouds users add NAME", "clouds users delete NAME ! a cloud needs at least one user",
 	},
 	"clouds groups list":     {"get group NAME", "clouds groups delete NAME", "clouds groups add NAME"},
 	"clouds roles list":      {"get role NAME", "clouds roles delete NAME", "clouds roles add NAME"},
@@ -209,7 +209,7 @@ func TestListsNameTheParentsThatWereNotGiven(t *testing.T) {
 	require.Contains(t, sh.prints(t, "clouds list -o json"), `"project": "blog"`)
 	require.Equal(t, "shop/web\n:4\n", sh.prints(t, "__completeNoDesc clouds status shop/w"))
 	sh.rejects(t, "clouds quotas list typo", ExitFailure, "not-found")
-	sh.rejects(t, "get cloud shop/web --state created", ExitUsage, "--state is for lists")
+	sh.rejects(t, "get cloud shop/web --state created", ExitUsage, "--state applies only to lists")
 	sh.rejects(t, "get pod typo", ExitFailure, `pod "typo" not found`)
 	for _, path := range []string{"shop/", "/web", "shop//web", "shop/web/", "shop/web/eu/more", "../web"} {
 		sh.rejects(t, "kubeconfig get "+path, ExitUsage, "")

@@ -46,7 +46,7 @@ func nextStep(cmd *cobra.Command, err error) string {
 		return "raise the gateway's limit on the size of requests, or give a node's own address as --server"
 	}
 	if errors.Is(err, client.ErrLeaderUnreachable) && serverCertificateStep(flagValue, err) == "" {
-		return "add an address of the leader to --server, or correct its --advertise-api; " +
+		return "add the leader's address to --server, or correct its --advertise-api; " +
 			"followers forward requests only if they are unsealed and all nodes are upgraded"
 	}
 	if kit.UsesSSO(cmd) && isUserCommand(cmd) && client.IsType(err, client.TypeForbidden) {

@@ -78,7 +78,7 @@ func TestStatusShowsPeriodPaymentsAndBeaconNodes(t *testing.T) {
 	}))
 	out := strings.Join(strings.Fields(sh.prints(t, "status")), " ")
 	for _, text := range []string{
-		"2 of 26 sync messages on the chain from", "without 3 epochs", "paid 0xBAD instead of 0x600D",
+		"2 of 26 sync messages on the chain from", "excluding 3 epochs", "paid 0xBAD instead of 0x600D",
 		"1 block whose payment is unknown",
 		"n1 needs 2 of 2 (enforce): x agrees, y differs",
 		"y has source 8/0x01 and target 9/0x02", "holds feature level 5",

@@ -18,7 +18,7 @@ func TestPeopleCommandsSayWhatRemains(t *testing.T) {
 	require.Contains(t, got.out, "not revoked: 1 access token")
 	sh.do(t, "people list KIM@Example.org", "people list subject:Kim")
 	require.Contains(t, sh.fails(t, "people list subject:kim"), "not found")
-	require.Contains(t, sh.run(t, "people", "resume", "KIM@example.org").out, "she must sign in again")
+	require.Contains(t, sh.run(t, "people", "resume", "KIM@example.org").out, "the person must sign in again")
 }
 
 func TestIncompleteSuspensionFailsAndNamesDownloads(t *testing.T) {
@@ -34,7 +34,7 @@ func TestIncompleteSuspensionFailsAndNamesDownloads(t *testing.T) {
 	got := sh.run(t, "people", "suspend", "o'n@x")
 	require.Equal(t, 1, got.code)
 	require.Contains(t, got.err, `audit list --action key.export --caller 'O'\''N@x'`)
-	require.Regexp(t, "may still get in: the gap\n$", got.err)
+	require.Regexp(t, "may still have access: the gap\n$", got.err)
 }
 
 func TestSuspensionNamesASharedAddressAndARemainingRole(t *testing.T) {

@@ -71,7 +71,7 @@ func TestApplyPools(t *testing.T) {
 	sh.rejects(t, applyPool(t, "feeRecipient", "feeRecipent"), ExitUsage, `unknown field "feeRecipent"`)
 	sh.rejects(t, applyPool(t, "{name: acme}", "{}"), ExitUsage, "metadata.name is required")
 	sh.rejects(t, "apply -f "+writeFile(t, poolFile+"---\n"+poolFile), ExitUsage, "duplicate pool acme")
-	sh.rejects(t, applyPool(t, "acme", "default"), ExitFailure, "its settings are the servers' flags")
+	sh.rejects(t, applyPool(t, "acme", "default"), ExitFailure, "takes its settings from the servers' flags")
 	sh.rejects(t, applyPool(t, "acme", "new", owner, "0x"+zeros(40))+" --dry-run", ExitFailure, "withdrawalAddress")
 	require.Equal(t, "default\nacme\n", sh.prints(t, "pools list -o name"))
 	sh.prints(t, "pools delete acme")
@@ -130,7 +130,7 @@ func TestImportIntoPool(t *testing.T) {
 	sh.rejects(t, line+"acne --dry-run", ExitFailure, "404")
 	sh.prints(t, line+"acme")
 	require.Equal(t, key.PublicKey().String()+"\n", sh.prints(t, "keys list --pool acme -o name"))
-	sh.rejects(t, line+"default", ExitOK, "already had 1 key in another pool")
+	sh.rejects(t, line+"default", ExitOK, "already had 1 key in a pool other than")
 }
 
 func TestReturningKeyKeepsItsPoolUnlessAnotherIsNamed(t *testing.T) {
@@ -205,7 +205,7 @@ func TestPoolShowsTheResultsOfItsPods(t *testing.T) {
 		`ns/a +not known yet `: {Votes: 9},
 		`ns/a +none known `:    {BlocksDue: 1, BlocksSigned: 1, BlocksLanded: 1},
 		`SOLE KEYS\nns/a +not known yet +0\nNo results from the chain yet.*--beacon-api`: {},
-		`(?s)ns/a +lost-block; goes last +2 +unknown +3 of 4 +0 of 1 +unknown +7 of 9.*Before you stop it`: {
+		`(?s)ns/a +lost-block; goes last +2 +unknown +3 of 4 +0 of 1 +unknown +7 of 9.*Before you stop that pod`: {
 			Faults:       []string{"lost-block"},
 			GoesLast:     true,
 			SoleKeys:     2,

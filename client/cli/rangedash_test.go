@@ -11,5 +11,5 @@ func TestDashAfterIndexesIsNotStandardInput(t *testing.T) {
 	_, retire := indexed(t, keyOfSeed(64), keyOfSeed(65), keyOfSeed(66))
 	retired, got := retire("1065", "1065,1064", "-", "1066")
 	require.Empty(t, retired)
-	require.Contains(t, got.err, "this resembles a range")
+	require.Contains(t, got.err, "this looks like a range")
 }

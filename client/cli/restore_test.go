@@ -257,7 +257,7 @@ func TestRestoreDryRunOnlyShowsTheChanges(t *testing.T) {
 	})
 	got := at(cluster).run(t, "restore", writeFile(t, string(file)), "--dry-run")
 	require.Zero(t, got.code, got.err)
-	require.Equal(t, `Not undone: the submitted exit of key 0xab, which is sent until the chain shows it.
+	require.Equal(t, `Not undone: the submitted exit of key 0xab. The cluster keeps sending it until the chain shows it.
 pools, clouds, tokens and key-encryption keys:
   ~ pool acme
       maxKeys: 2 -> 1

@@ -65,7 +65,7 @@ func TestRestoreFromAFile(t *testing.T) {
 	require.Equal(t, file, *sent)
 	require.Equal(t, "forceOlder=true&replaceCluster="+clienttest.ClusterID, *query)
 	require.Contains(t, got.out,
-		"cluster c1 has its state of 2026-11-22 12:00:00Z (index 42); it replaced cluster "+clienttest.ClusterID+
+		"cluster c1 is back at its state of 2026-11-22 12:00:00Z (index 42); it replaced cluster "+clienttest.ClusterID+
 			" at index 99")
 	require.Contains(t, got.out, "next: keysteward restore status")
 	require.Contains(t, got.err, "Lost: the whole state of cluster "+clienttest.ClusterID)

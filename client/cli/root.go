@@ -64,9 +64,9 @@ To try it, run keysteward-local, which starts a cluster on this machine. For an 
 cluster, begin with keysteward login, which saves servers and credentials. Then run
 keysteward status.
 
-Flags can also be set by environment variables: --token-file by
-KEYSTEWARD_TOKEN_FILE. A flag overrides its variable. Lists take --namespace,
---pod and --watch only as flags.
+Flags can also be set by environment variables, such as KEYSTEWARD_TOKEN_FILE for
+--token-file. A flag overrides its variable. Commands that list objects ignore the variables
+of --namespace, --pod and --watch.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward login prod --server https://node-1:8200 --ca-file ca.pem\n" +

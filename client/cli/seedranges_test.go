@@ -51,13 +51,13 @@ func TestKeysAreNamedByRangesOfTheSeed(t *testing.T) {
 	}
 	for list, wantText := range map[string]string{
 		"seed:66-64":         "is reversed: write seed:64-66",
-		"seed:64-70":         "no key of the cluster has the index 67 of the seed",
-		"seed:70-4294967295": "has the index 71 of the seed",
-		"seed:0":             "has the index 0 of the seed",
+		"seed:64-70":         "no key of the cluster has the seed index 67",
+		"seed:70-4294967295": "has the seed index 71",
+		"seed:0":             "has the seed index 0",
 		"seed:4294967296":    "write seed:64 or seed:64-127",
 		"seed: 64":           "write seed:64 or seed:64-127",
 		"seed:64-":           "write seed:64 or seed:64-127",
-		"seed:64,100":        "can be one validator index or several",
+		"seed:64,100":        "could be one validator index or several",
 		"7 seed:64":          "has public keys and numbers",
 	} {
 		retired, got := retire(list, "-")
@@ -66,8 +66,8 @@ func TestKeysAreNamedByRangesOfTheSeed(t *testing.T) {
 	}
 	require.Contains(t, sh.prints(t, "keys show seed:65"), want[1])
 	sh.rejects(t, "keys show seed:64-66", ExitUsage, "takes one public key here, but seed:64-66 names 3")
-	sh.rejects(t, "deposits consolidate seed:64 --into index:1064", ExitUsage, "--into is the same key")
-	sh.rejects(t, "deposits consolidate index:1064 --into seed:64", ExitUsage, "--into is the same key")
+	sh.rejects(t, "deposits consolidate seed:64 --into index:1064", ExitUsage, "--into names the same key")
+	sh.rejects(t, "deposits consolidate index:1064 --into seed:64", ExitUsage, "--into names the same key")
 }
 
 func TestMalformedSeedRangeIsRefused(t *testing.T) {

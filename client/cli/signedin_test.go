@@ -123,7 +123,7 @@ func TestShortNameOfAnEarlierMergeKeepsItsCloud(t *testing.T) {
 		require.Equal(t, config.AuthInfos["alice@eu/shop/wiki"], config.AuthInfos["alice@eu"], "it is kept up to date")
 	}
 	p.has(ownCloud("web", "eu"))
-	require.Contains(t, p.run(t, "kubeconfig", "get", "--merge").err, "current context was among them")
+	require.Contains(t, p.run(t, "kubeconfig", "get", "--merge").err, "current context was removed")
 	require.Equal(t, "alice@eu/shop/web", p.contexts(t), "the short name does not pass to another cloud")
 	require.Empty(t, p.kubeconfig(t).CurrentContext, "her next command was meant for the other cloud")
 }
@@ -186,7 +186,7 @@ func TestMergeRemovesOnlyHerEndedContexts(t *testing.T) {
 	p.has()
 	require.NotContains(t, ofAnotherCluster.fails(t, "kubeconfig get --merge"), "removed")
 	require.Contains(t, p.fails(t, "kubeconfig get --merge"),
-		"add your address alice@example.org to one; if you have just joined a team")
+		"add your address alice@example.org to a cloud; if you have just joined a team")
 	require.Equal(t, "by-hand key second token", p.contexts(t))
 }
 

@@ -54,7 +54,7 @@ func TestTokensCreateListRevoke(t *testing.T) {
 	got = sh.run(t, "tokens", "list")
 	require.Zero(t, got.code, got.err)
 	require.Contains(t, got.out, id+"  ci    operator  a,b         p         20")
-	require.Contains(t, got.out, "1 token, without those of the servers' --token-hashes")
+	require.Contains(t, got.out, "1 token, not including those in the servers' --token-hashes")
 
 	got = sh.run(t, "tokens", "revoke", id)
 	require.Zero(t, got.code, got.err)
@@ -170,7 +170,7 @@ func TestTokensAreExtended(t *testing.T) {
 	}
 	extend("--all-pods -n one")
 	require.Equal(t, map[string]int{"a": 90, "b": 10, "ci": 10}, daysLeft())
-	require.Contains(t, extend("--all-pods --expires-in 30d"), "already valid for longer")
+	require.Contains(t, extend("--all-pods --expires-in 30d"), "with a later expiry")
 	require.Equal(t, map[string]int{"a": 90, "b": 30, "ci": 10}, daysLeft())
 	require.Equal(t, 2, strings.Count(extend(ids["ci"]+" "+ids["b"]+" --expires-in 0"), "never"))
 
@@ -179,5 +179,5 @@ func TestTokensAreExtended(t *testing.T) {
 	} {
 		require.Equal(t, ExitUsage, sh.run(t, strings.Fields("tokens extend "+args)...).code, args)
 	}
-	require.Contains(t, sh.run(t, "tokens", "extend", "--all-pods", "-n", "three").err, "no token of a pod matches")
+	require.Contains(t, sh.run(t, "tokens", "extend", "--all-pods", "-n", "three").err, "no pod token matches")
 }

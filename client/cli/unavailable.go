@@ -39,7 +39,7 @@ func RefuseServerCommands(root *cobra.Command) {
 		Short: "Recover from permanent quorum loss",
 	})
 	refuseCommands(root,
-		"a member needs Linux or macOS, and cgo for the C library blst, with which it signs: "+useFullProgram,
+		"a member needs Linux or macOS, and cgo for the signing library blst: "+useFullProgram,
 		"server", "cluster recover")
 }
 

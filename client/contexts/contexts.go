@@ -132,7 +132,7 @@ func Read(path string) (*File, error) {
 
 func (f *File) check() error {
 	if f.Unknown["kind"] != nil {
-		return fmt.Errorf("this is a file of Kubernetes: set %s to another file", Variable)
+		return fmt.Errorf("this is a Kubernetes file: set %s to another file", Variable)
 	}
 	seen := make(map[string]bool)
 	for _, c := range f.Contexts {

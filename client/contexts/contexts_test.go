@@ -36,7 +36,7 @@ func TestInvalidFilesAreExplainedAndKept(t *testing.T) {
 	t.Parallel()
 	for text, says := range map[string]string{
 		"contexts: [":                            "invalid YAML",
-		"kind: Config":                           "file of Kubernetes",
+		"kind: Config":                           "a Kubernetes file",
 		"contexts: [{name: a, server: b}]":       "no list of servers",
 		"contexts: [{name: ../a, servers: [b]}]": "context name",
 		sample + "- {name: prod, servers: [b]}":  "duplicate context",

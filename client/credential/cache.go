@@ -42,7 +42,7 @@ func OpenCache(folder, subject string) (*Cache, error) {
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrCache, err)
 	case !info.IsDir() || !isOwnedByUser(info):
-		return nil, fmt.Errorf("%w: %s is not a folder of this user", ErrCache, folder)
+		return nil, fmt.Errorf("%w: %s is not a folder that belongs to this user", ErrCache, folder)
 	case !isPrivate(info):
 		return nil, fmt.Errorf("%w: others can read %s: set its mode to 0700", ErrCache, folder)
 	}

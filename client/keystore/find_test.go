@@ -320,11 +320,11 @@ func TestKeysThatAreLeftOutHaveAReason(t *testing.T) {
 		"d.yml#1: the key is in a remote": {
 			"d.yml": strings.Replace(definition(s, ""), "local_keystore", "web3signer", 1),
 		},
-		"d.yml#1: the keystore that it": {
+		"d.yml#1: it refers to a missing": {
 			"d.yml": definition(s, "voting_keystore_path: /gone/k"),
 			"k":     newSample(t, 1).keystore,
 		},
-		"v.yaml#2: the keystore that it": {
+		"v.yaml#2: it refers to a missing": {
 			"v.yaml": "type: file-keystore\nkeystoreFile: /a/k\n---\ntype: file-keystore\nkeystoreFile: /b/k", "k": k,
 		},
 		"nimbus: the key is in a remote": {"nimbus": `{"pubkey":"` + s.public + `","remote":"x","version":1}`},

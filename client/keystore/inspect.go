@@ -79,7 +79,7 @@ func (f *folder) requireEmpty(layout Layout) error {
 		})
 	}
 	if len(names) > 0 {
-		return fmt.Errorf("%w: %s contains %s, but no manifest of keysteward: %s",
+		return fmt.Errorf("%w: %s contains %s, but no Keysteward manifest: %s",
 			ErrOccupied, f.path, shortList(names), occupiedAdvice)
 	}
 	return nil

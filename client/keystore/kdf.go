@@ -31,7 +31,7 @@ const (
 const fastRounds = 2
 
 var errFastWithPassword = errors.New(
-	"the key derivation fast needs a generated password: give none, or choose pbkdf2 or scrypt")
+	"the key derivation \"fast\" needs a generated password: omit the password, or choose pbkdf2 or scrypt")
 
 // ParseKDF returns the key derivation function with this name. It accepts only functions that are
 // safe with any password, so it refuses Fast. The error lists the valid names.

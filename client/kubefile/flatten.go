@@ -54,7 +54,7 @@ func FlattenAll(paths []string, context string) ([]byte, error) {
 }
 
 var (
-	errEmpty     = errors.New("empty: provide the file that kubectl uses for the cluster")
+	errEmpty     = errors.New("the file is empty: give the file that kubectl uses for the cluster")
 	onlyComments = regexp.MustCompile(`^(\s|#[^\r\n]*)*$`)
 )
 

@@ -123,7 +123,7 @@ func Merge(ctx context.Context, paths []string, text []byte, o Options) (Merged,
 		}
 	}
 	if len(taken) > 0 {
-		return Merged{}, fmt.Errorf("%w: %s, not of logical cloud %s/%s",
+		return Merged{}, fmt.Errorf("%w: %s, which is not for logical cloud %s/%s",
 			ErrTaken, strings.Join(taken, ", "), o.Origin.Project, o.Origin.Cloud)
 	}
 	fillsEmptyCurrent := o.SetCurrentIfNone && files.current() == ""
@@ -162,7 +162,8 @@ func entries(text []byte, o Options) ([]entry, error) {
 		return nil, fmt.Errorf("received kubeconfig: %w", err)
 	}
 	if o.Context != "" && len(config.Contexts) != 1 {
-		return nil, fmt.Errorf("one name for %d contexts: choose one cluster reference", len(config.Contexts))
+		return nil, fmt.Errorf("cannot give one name to %d contexts: choose one cluster reference",
+			len(config.Contexts))
 	}
 	var list []entry
 	for _, name := range slices.Sorted(maps.Keys(config.Contexts)) {

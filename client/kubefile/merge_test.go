@@ -232,7 +232,7 @@ func TestMergeErrors(t *testing.T) {
 		"a folder":          {dir, fresh(t, "1", "eu"), web, "not a regular file"},
 		"a link to nothing": {dangling, fresh(t, "1", "eu"), web, "broken symbolic link"},
 		"nothing new":       {filepath.Join(dir, "a"), []byte("{}"), web, "received kubeconfig"},
-		"one name for two":  {filepath.Join(dir, "b"), fresh(t, "1", "eu", "us"), both, "one name for 2 contexts"},
+		"one name for two":  {filepath.Join(dir, "b"), fresh(t, "1", "eu", "us"), both, "one name to 2 contexts"},
 	} {
 		_, err := Merge(t.Context(), []string{test.path}, test.text, test.o)
 		require.ErrorContains(t, err, test.says, name)

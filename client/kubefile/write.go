@@ -12,7 +12,7 @@ import (
 )
 
 // ErrOccupied is wrapped if [Write] would overwrite unrelated content.
-var ErrOccupied = errors.New("the file has other content")
+var ErrOccupied = errors.New("the file has different content")
 
 // Write writes a kubeconfig to its own file, atomically and with mode 0600. A symbolic link is
 // replaced, not followed. Without force, the error wraps [ErrOccupied] if the existing file is not

@@ -113,7 +113,7 @@ func remoteKeystore(text []byte, key validator.PublicKey, url string) ([]byte, e
 	var stated struct{ Pubkey string }
 	err := json.Unmarshal(old.Remotes[0], &stated)
 	if err != nil || !strings.EqualFold("0x"+strings.TrimPrefix(stated.Pubkey, "0x"), key.String()) {
-		return nil, fmt.Errorf(`the entry of "remotes" signs with the key %.100q, and not with that of the folder`,
+		return nil, fmt.Errorf("the entry in \"remotes\" signs with the key %.100q, which is not the folder's key",
 			stated.Pubkey)
 	}
 	remote, err := replaceMembers(old.Remotes[0], map[string]json.RawMessage{"url": quote(url)})
@@ -141,7 +141,7 @@ func replaceMembers(text []byte, changes map[string]json.RawMessage) ([]byte, er
 	changed := false
 	for name, value := range changes {
 		if values[name] == nil {
-			return nil, fmt.Errorf("expected the member %q", name)
+			return nil, fmt.Errorf("the field %q is missing", name)
 		}
 		changed = changed || !bytes.Equal(values[name], value)
 		values[name] = value

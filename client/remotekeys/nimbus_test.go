@@ -56,10 +56,10 @@ func TestNimbusFileWithOtherSignersIsRefused(t *testing.T) {
 	t.Parallel()
 	own := importedByNimbus(key(1), signer)
 	for want, text := range map[string]string{
-		"lists 2 signers":     strings.Replace(own, "[", `[{"url":"http://other"},`, 1),
-		"signs with the key":  importedByNimbus(key(2), signer),
-		`the member "url"`:    strings.Replace(own, `"url"`, `"uri"`, 1),
-		`the member "remote"`: strings.Replace(own, `"remotes"`, `"signers"`, 1),
+		"lists 2 signers":    strings.Replace(own, "[", `[{"url":"http://other"},`, 1),
+		"signs with the key": importedByNimbus(key(2), signer),
+		`the field "url"`:    strings.Replace(own, `"url"`, `"uri"`, 1),
+		`the field "remote"`: strings.Replace(own, `"remotes"`, `"signers"`, 1),
 	} {
 		dir := t.TempDir()
 		put(t, dir, nimbusPath(key(1)), text)

@@ -224,6 +224,7 @@ func (q *inquiry) failuresWith(objection *reply) error {
 	}
 	a := objection.answer
 	text := strings.TrimSpace(parseReason(a.body))
-	err := fmt.Errorf("an answer with status %d that may be one signer's own: %.200s", a.status, text)
+	err := fmt.Errorf("a signer answered with status %d, which the other signers did not confirm: %.200s",
+		a.status, text)
 	return errors.Join(q.failures, err)
 }

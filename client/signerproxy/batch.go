@@ -194,7 +194,7 @@ func (b *batcher) send(ctx context.Context, requests []wire.BatchedRequest) ([]*
 	if whole.status != http.StatusOK || json.Unmarshal(whole.body, &list) != nil || len(list) != len(requests) {
 		// The callers retry after this error, and then send their requests one by one.
 		b.proxy.mayBatch.Store(false)
-		return nil, fmt.Errorf("%s does not take batches: status %d: %.100q", b.node.Host, whole.status, whole.body)
+		return nil, fmt.Errorf("%s does not accept batches: status %d: %.100q", b.node.Host, whole.status, whole.body)
 	}
 	for i, a := range list {
 		header := http.Header{"Content-Type": {a.ContentType}}

@@ -139,8 +139,9 @@ func (k *httpKeymanager) remove(ctx context.Context, keys []string) error {
 	return k.change(ctx, http.MethodDelete, map[string]any{"pubkeys": keys}, keys, "deleted", "not_found")
 }
 
-const duplicateAdvice = "if it has a keystore of this key, stop it, because the key can be slashed; " +
-	"if it is Nimbus with a remote_keystore.json that was written after its start, delete that file or restart Nimbus"
+const duplicateAdvice = "if the client has a keystore of this key, stop the client, because the key can be slashed; " +
+	"if the client is Nimbus and its remote_keystore.json was written after it started, " +
+	"delete that file or restart Nimbus"
 
 func (k *httpKeymanager) change(
 	ctx context.Context, method string, body any, keys []string, successes ...string,
@@ -213,7 +214,7 @@ func (k *httpKeymanager) deleteSetting(ctx context.Context, key string, s settin
 func (k *httpKeymanager) call(ctx context.Context, method, path string, body, answer any) error {
 	token, err := ReadKeymanagerToken(k.tokenFile)
 	if err != nil {
-		return fmt.Errorf("read the keymanager token, which most clients write when they start: %w", err)
+		return fmt.Errorf("read the keymanager token (most clients write it when they start): %w", err)
 	}
 	var content []byte
 	if body != nil {
@@ -256,7 +257,8 @@ func (k *httpKeymanager) call(ctx context.Context, method, path string, body, an
 		// value.
 		if path == remoteKeysPath && (status == http.StatusUnauthorized || status == http.StatusForbidden) {
 			err = fmt.Errorf(
-				"%w (if the client refuses the keymanager token in %s, give its own file as --keymanager-token-file)",
+				"%w (if the client rejects the keymanager token in %s, "+
+					"give the client's own token file as --keymanager-token-file)",
 				err, k.tokenFile)
 		}
 	case answer != nil:

@@ -53,7 +53,7 @@ func newMetrics(isReady func() bool, clusterCount func() int) *metrics {
 	})
 	clusters := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "keysteward_proxy_clusters",
-		Help: "Different clusters that the addresses in --signer lead to. More than 1 is a mistake.",
+		Help: "Number of different clusters behind the addresses in --signer. More than 1 is a mistake.",
 	}, func() float64 { return float64(clusterCount()) })
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(m.requests, m.took, ready, clusters)

@@ -46,7 +46,8 @@ type ShareConfig struct {
 
 var (
 	errNoPoll = errors.New(
-		"the client has not asked for its public keys or a signature lately: let it poll, or give a keymanager URL")
+		"the client has not recently asked for its public keys or a signature: " +
+			"configure it to poll for keys, or give a keymanager URL")
 	errNoAnswer = errors.New("the cluster has not answered yet")
 )
 
@@ -227,7 +228,7 @@ func (s *shareReporter) awaitTakeover(ctx context.Context) {
 	if !sleep.UnlessCalled(ctx, limit, s.done.c) {
 		return
 	}
-	s.log.Warn("other pods did not take over all keys in four epochs", "pool", s.Pool)
+	s.log.Warn("other pods did not take over all keys within four epochs", "pool", s.Pool)
 }
 
 func (s *shareReporter) slot() time.Duration {

@@ -30,7 +30,7 @@ const (
 )
 
 var errOverloaded = errors.New(
-	"the cluster signs fewer attestations than its clients ask for: give its nodes more processor time")
+	"the cluster cannot sign attestations as fast as clients request them: give its nodes more CPU")
 
 // congestionWindow limits the attestations in flight while the cluster is overloaded. Without it,
 // the nodes would begin all of them and finish none in time. It is in one of these states:

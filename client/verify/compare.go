@@ -151,7 +151,8 @@ func (c *comparison) compareEvent(key validator.PublicKey, d wire.Deposit, e Eve
 	}
 	tx := c.chain.Transactions[e.TxHash]
 	if !strings.EqualFold(d.Account, tx.From.Hex()) || uint64(d.Nonce) != tx.Nonce { //nolint:gosec // not negative
-		c.addDifference(OtherPlace, key, "recorded account %s and nonce %d, transaction %s has account %s and nonce %d",
+		c.addDifference(OtherPlace, key,
+			"recorded account %s and nonce %d, but transaction %s has account %s and nonce %d",
 			d.Account, d.Nonce, e.TxHash, tx.From, tx.Nonce)
 	}
 	included := d.State == wire.DepositStateMined || d.State == wire.DepositStateFinal

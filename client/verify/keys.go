@@ -27,7 +27,7 @@ func (c *comparison) compareKey(key validator.PublicKey, k wire.Key) {
 		}
 		if k.WithdrawalCredentials != "" && d.WithdrawalCredentials != "" &&
 			!strings.EqualFold(k.WithdrawalCredentials, d.WithdrawalCredentials) {
-			c.addDifference(OtherDeposit, key, "the key has the withdrawal credentials %s, its deposit %s",
+			c.addDifference(OtherDeposit, key, "the key has the withdrawal credentials %s, but its deposit has %s",
 				k.WithdrawalCredentials, d.WithdrawalCredentials)
 		}
 	case k.External && k.RetiredReason != retiredForeign:
@@ -118,7 +118,8 @@ func (c *comparison) compareAdoptedKey(key validator.PublicKey, k wire.Key, even
 			if uint64(stake.AmountGwei) != e.AmountGwei || uint64(stake.BlockNumber) != e.BlockNumber ||
 				!strings.EqualFold(stake.WithdrawalCredentials, e.Credentials.String()) {
 				c.addDifference(OtherDeposit, key,
-					"found with %d gwei and credentials %s in block %d, on chain %d gwei, %s, block %d",
+					"recorded %d gwei and credentials %s in block %d, "+
+						"but the chain has %d gwei and credentials %s in block %d",
 					stake.AmountGwei, stake.WithdrawalCredentials, stake.BlockNumber, e.AmountGwei,
 					e.Credentials, e.BlockNumber)
 			}

@@ -37,7 +37,7 @@ func (c *comparison) compareAccount(a wire.FundingAccount) {
 	}
 	if used > a.NextNonce {
 		c.addNonceDifference(ForeignTransaction, a, a.NextNonce,
-			"the account has %d transactions on chain, the cluster made those up to nonce %d",
+			"the account has %d transactions on chain, but the cluster made only those up to nonce %d",
 			used, a.NextNonce-1)
 	}
 }
@@ -52,7 +52,7 @@ func (c *comparison) compareNonceUse(a wire.FundingAccount, nonce int64, u nonce
 			describeNonceUse(u))
 	case onChain && u.current && !included && !c.isIncluded(u.deposit):
 		c.addNonceDifference(ForeignTransaction, a, nonce,
-			"used on chain by another transaction than those of the deposit for %s", u.pubkey)
+			"used on chain by a transaction that does not belong to the deposit for %s", u.pubkey)
 	}
 }
 

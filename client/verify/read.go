@@ -171,7 +171,7 @@ func (r *chainReader) add(s *span, logs []*types.Log) error {
 			next = event.Index
 		}
 		if event.Index != next {
-			return r.missingEventsError(s, fmt.Sprintf("expected event index %d, but block %d has %d",
+			return r.missingEventsError(s, fmt.Sprintf("expected event index %d, but block %d has index %d",
 				next, log.BlockNumber, event.Index))
 		}
 		next++

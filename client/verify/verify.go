@@ -177,12 +177,13 @@ func sameChain(c *Chain, books *Books) error {
 		}
 		known = true
 		if !sameHash(a.GenesisHash, c.Genesis) {
-			return fmt.Errorf("%w: its genesis block is %s, that of the cluster's deposits is %s",
+			return fmt.Errorf(
+				"%w: its genesis block is %s, but the cluster's deposits are on the chain with genesis block %s",
 				ErrOtherChain, c.Genesis, a.GenesisHash)
 		}
 	}
 	if !known {
-		return fmt.Errorf("%w: its ID is %d, that of the cluster's deposits is %d",
+		return fmt.Errorf("%w: its chain ID is %d, but the cluster's deposits are on chain %d",
 			ErrOtherChain, c.ID, books.Accounts[0].ChainID)
 	}
 	return nil

@@ -231,7 +231,7 @@ func TestUnreliableExecutionClient(t *testing.T) {
 		want   error
 		text   string
 	}{
-		"other chain ID":   {func(s *scene, _ *Config) { s.chain.ID = 5 }, ErrOtherChain, "its ID is 5"},
+		"other chain ID":   {func(s *scene, _ *Config) { s.chain.ID = 5 }, ErrOtherChain, "its chain ID is 5"},
 		"hidden event":     {func(s *scene, _ *Config) { s.chain.Hidden = 1 }, ErrChain, "hides"},
 		"no events at all": {func(s *scene, _ *Config) { s.chain.Hidden = 3 }, ErrChain, "has 3 deposits"},
 		"contract unknown": {

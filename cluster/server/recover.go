@@ -35,18 +35,18 @@ func newRecoverCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recover --data-dir FOLDER",
 		Short: "Recover from permanent quorum loss with one stopped node",
-		Long: `Make one stopped node the only member of its cluster after so many disks are
-permanently lost that the others are not a majority. If a majority of the disks still
-exists, start those nodes instead: then no data is lost.
+		Long: `Make one stopped node the only member of its cluster.
 
-Changes that only the lost nodes had are lost, although they were acknowledged: key
-assignments, signed deposits, revoked tokens. The effect is that of restoring a backup
-from the time of the node's last entry.
+Use this command when so many disks are permanently lost that the rest are not a majority.
+If a majority of the disks still exists, start those nodes instead: then no data is lost.
+It is also the only safe way to start from volume snapshots or other copies of data folders.
+Nodes that start directly from copies forget what was signed since, and validators are slashed.
 
-This is also the only safe way to start from volume snapshots or other copies of data
-folders. Started as they are, they forget what was signed since, and validators are slashed.
-A folder that is marked as an outdated copy is accepted, and loses the mark.
+WARNING: changes that only the lost nodes had are lost, although they were acknowledged: key
+assignments, signed deposits, revoked tokens. The effect is that of restoring a backup from
+the time of the node's last entry.
 
+Steps:
  1. Stop ALL nodes and prevent them from starting: with their old data, the others could
     form a second cluster.
  2. On each node that has its disk: keysteward cluster recover --data-dir FOLDER --inspect
@@ -56,9 +56,12 @@ A folder that is marked as an outdated copy is accepted, and loses the mark.
     Run it as the node's user; other users, including root, are rejected.
  4. Delete the data folders of ALL other nodes. Start the chosen node, then the others:
     they join with new IDs.
+ 5. The cluster now waits as after a restore: follow keysteward restore status.
+ 6. When everything works, remove the subfolder before-recovery-…, into which step 3 has
+    copied the data folder.
 
-The data folder is first copied to a subfolder (before-recovery-…). Remove the copy at the
-end.
+For Kubernetes, see "The quorum is lost" in the runbook. For a folder that is marked as an
+outdated copy, see "A node is a copy".
 
 Exit codes: 0 done; 1 failed, or unchanged without --yes; 2 wrong flag.`,
 		Example: "  keysteward cluster recover --data-dir /var/lib/keysteward --inspect",

@@ -70,7 +70,7 @@ func (f *File) Encode() ([]byte, error) {
 		return nil, fmt.Errorf("encode %s: %w", f.path, err)
 	}
 	if yaml.Unmarshal(b.Bytes(), new(yaml.Node)) != nil {
-		return nil, fmt.Errorf("%s has an alias (*) of a value that must be removed: write the value in its place",
+		return nil, fmt.Errorf("%s has an alias (*) for a value that must be removed: replace the alias with the value",
 			f.path)
 	}
 	return b.Bytes(), nil

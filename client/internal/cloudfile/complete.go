@@ -101,7 +101,7 @@ func (s *spec) expand() (err error) {
 	}
 	if s.Expiration != "" {
 		if s.ExpirationSeconds != 0 {
-			return errors.New("spec.expiration and spec.expirationSeconds exclude each other")
+			return errors.New("give either spec.expiration or spec.expirationSeconds")
 		}
 		s.ExpirationSeconds, err = Expiration(s.Expiration)
 		if err != nil {
@@ -111,7 +111,7 @@ func (s *spec) expand() (err error) {
 	if s.PodSecurity != "" {
 		if s.Labels[PodSecurityPrefix+"enforce"]+s.Labels[PodSecurityPrefix+"warn"] != "" {
 			return errors.New("spec.podSecurity and the labels " + PodSecurityPrefix +
-				"enforce and warn exclude each other")
+				"enforce and warn cannot be used together")
 		}
 		s.Labels, err = WithPodSecurity(s.Labels, s.PodSecurity)
 		if err != nil {
@@ -161,7 +161,7 @@ func (p *permission) complete() error {
 	case len(p.Resources) == 0 || len(p.Verbs) == 0:
 		return errors.New("resources and verbs are required")
 	case p.ClusterWide && p.Namespace != "":
-		return errors.New("namespace and clusterWide exclude each other")
+		return errors.New("give either namespace or clusterWide")
 	case p.ResourceNames != nil && len(p.ResourceNames) == 0:
 		return errors.New("empty resourceNames would permit all names: remove the permission, or the field")
 	}

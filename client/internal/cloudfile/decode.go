@@ -14,15 +14,15 @@ var syntax = document.Syntax{Name: "the cloud", ShortForm: shortForm, UnsafeIfEm
 	"spec.clusters":          "the cloud would leave all its clusters",
 	"spec.quotas":            "the cloud would have no quota",
 	"spec.defaultLimits":     "containers would get no limits",
-	"spec.podSecurity":       "no level would be enforced",
+	"spec.podSecurity":       "no Pod Security Standard would be enforced",
 	"spec.expiration":        "certificates would last as long as the signer allows",
 	"spec.expirationSeconds": "certificates would last as long as the signer allows",
-	"spec.identities":        "users would get lasting credentials instead of signing in",
+	"spec.identities":        "users would get long-lived credentials instead of signing in",
 	"clusters.cluster":       "the cloud would use the cluster that has the reference's name",
-	"clusters.name":          "a reference with another name than its cluster would be deleted",
+	"clusters.name":          "a reference whose name differs from its cluster's would be deleted",
 	"quotas.hard":            "the quota would limit nothing",
 	"identities.suspended":   "the person would have access",
-	"permissions.namespace":  "the permission would hold in the cloud's own namespace",
+	"permissions.namespace":  "the permission would apply in the cloud's own namespace",
 }}
 
 // Decode reads a document of the kind [document.KindCloud], and fills in its defaults.

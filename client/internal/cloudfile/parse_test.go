@@ -52,7 +52,7 @@ func TestMistakesAreNamed(t *testing.T) {
 		"a:\u00a0b\n" + head:                             "line 1 has a no-break",
 		"# nothing":                                      "no logical cloud",
 		"apiVersion: v1\nkind: Pod":                      "kind: LogicalCloud",
-		head + head:                                      `separate clouds and pools by a line "---"`,
+		head + head:                                      `separate clouds and pools with a line "---"`,
 		head + "  user: bob":                             "duplicate key",
 		head + "  users: bob, eve":                       "line 7: users: expected a list",
 		head + "  labels: [a=b]":                         "line 7: labels: expected fields",
@@ -67,7 +67,7 @@ func TestMistakesAreNamed(t *testing.T) {
 		rule + "users: []}":                              "would mean everybody",
 		rule + "resourceNames: []}":                      "would permit all names",
 		rule + "resourceName: x}":                        `line 8: unknown field "resourceName"`,
-		rule + "namespace: x, clusterWide: yes}":         "exclude each other",
+		rule + "namespace: x, clusterWide: yes}":         "give either namespace or clusterWide",
 	} {
 		_, err := parse([]byte(text))
 		require.ErrorContains(t, err, want, text)

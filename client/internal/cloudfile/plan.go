@@ -208,14 +208,16 @@ func (p *Plan) compareClusters(ctx context.Context, prune bool) {
 			continue
 		}
 		effect := fmt.Sprintf(
-			"deletes namespace %s in %s/%s with its content, if Keysteward created it and no cloud may still use it",
+			"deletes namespace %s in %s/%s with its content, "+
+				"if Keysteward created it and no other cloud can be using it",
 			p.old.Spec.Namespace, was.Provider, was.Cluster) + howToKeep
 		if p.keepNamespace {
 			effect = fmt.Sprintf("withdraws access in %s/%s, and keeps namespace %s",
 				was.Provider, was.Cluster, p.old.Spec.Namespace)
 		}
 		if provider, err := p.client.ClusterProviders().Get(ctx, was.Provider); err == nil && provider.Status != nil {
-			effect = fmt.Sprintf("withdraws access in %s/%s; through rsync, namespace %s stays",
+			effect = fmt.Sprintf(
+				"withdraws access in %s/%s; namespace %s stays, because the cluster is reached through rsync",
 				was.Provider, was.Cluster, p.old.Spec.Namespace)
 		}
 		if !prune {

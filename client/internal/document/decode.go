@@ -161,7 +161,7 @@ func (d *decoder) checkEmpty(parent, name string, node *yaml.Node) error {
 		return fmt.Errorf("line %d: %s is empty, so %s: give it a value, or remove the field", node.Line, name, effect)
 	case isNull(node) && name != "status":
 		d.warnings = append(d.warnings,
-			fmt.Sprintf("line %d: %s has no value, and counts as absent: give it one, or remove the field",
+			fmt.Sprintf("line %d: %s has no value, so it is ignored: give it a value, or remove the field",
 				node.Line, name))
 	}
 	return nil

@@ -96,4 +96,4 @@ type Change struct {
 // EndsDispute is added to the details of a change that applies a disputed cloud or pool again. An
 // object is disputed if a restored backup has a different version of it than the state that the
 // restore replaced.
-const EndsDispute = "ends the dispute that keysteward restore status names"
+const EndsDispute = "ends the dispute shown by keysteward restore status"

@@ -66,7 +66,7 @@ func Read(raw []byte, visit func(Document) error) error {
 		nodes = append(nodes, items(root)...)
 	}
 	if len(nodes) == 0 {
-		return errors.New("no logical cloud or pool in it: see keysteward apply --help for an example")
+		return errors.New("no logical cloud or pool found: see keysteward apply --help for an example")
 	}
 	d := &decoder{}
 	for _, node := range nodes {
@@ -87,7 +87,7 @@ func (d *decoder) identify(node *yaml.Node) (Document, error) {
 		var err error
 		fields, err = d.entries(node, 0)
 		if errors.Is(err, errDuplicate) {
-			return Document{}, fmt.Errorf(`%w; separate clouds and pools by a line "---"`, err)
+			return Document{}, fmt.Errorf("%w; separate clouds and pools with a line \"---\"", err)
 		}
 		if err != nil {
 			return Document{}, err

@@ -27,7 +27,7 @@ func (im *importer) cloud(ctx context.Context, project string, from wire.Logical
 		// otherwise restore a permission that an operator has removed since.
 		in.closedReason = "the cloud was instantiated here"
 	case spec.Level != "" && differs:
-		in.closedReason = "the cloud has another namespace or user here"
+		in.closedReason = "the cloud has a different namespace or user here"
 	default:
 		e.Notes = slices.Concat(e.Notes, notes, im.stateNotes(ctx, project, address, wanted))
 	}

@@ -93,7 +93,7 @@ func compareCluster(e *Entry, k cluster, server string, existing wire.Kubernetes
 	isUserEndpoint := existing.Spec.UserEndpoint != nil && server == *existing.Spec.UserEndpoint
 	switch {
 	case server == "":
-		e.Notes = append(e.Notes, "EMCO gave no API server to compare with "+existing.Status.Server)
+		e.Notes = append(e.Notes, "EMCO reported no API server to compare with "+existing.Status.Server)
 	case server != existing.Status.Server && !isUserEndpoint:
 		e.end(Failed, fmt.Sprintf("its API server is %s in EMCO, but %s here: if it is the same cluster, "+
 			"add its references with keysteward clouds references add", server, existing.Status.Server))

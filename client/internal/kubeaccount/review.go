@@ -74,8 +74,9 @@ func reviewOnce(ctx context.Context, api *rest.RESTClient, token string) error {
 // because no answer of Kubernetes proves that the token is dead for good, and other registrations
 // may use it.
 func explainRejection(err error, namespace string) error {
-	return fmt.Errorf("%w, so nothing was registered. If the cluster's key for service accounts was replaced, "+
-		"run kubectl delete secret %s --namespace %s in that cluster, and repeat this command for each of its "+
-		"registrations. If a new token is rejected too, check that kube-apiserver knows the key of "+
-		"kube-controller-manager", err, Name, namespace)
+	return fmt.Errorf("%w, so nothing was registered. "+
+		"If the cluster's signing key for service accounts was replaced, run kubectl delete "+
+		"secret %s --namespace %s in that cluster, and repeat this command for each of its registrations. "+
+		"If a new token is rejected too, check that kube-apiserver trusts the key of kube-controller-manager",
+		err, Name, namespace)
 }

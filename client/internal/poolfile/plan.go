@@ -50,7 +50,8 @@ func NewPlan(ctx context.Context, c *client.Client, wanted *Pool) (*Plan, error)
 	}
 	if name == client.DefaultPool {
 		return nil, errors.New(
-			"pool default: its settings are the servers' flags: change those, and remove it from the file")
+			"the pool \"default\" takes its settings from the servers' flags: " +
+				"change the flags, and remove the pool from the file")
 	}
 	// The servers' answer has the defaults filled in and the addresses normalized, so it can be
 	// compared with the existing pool.

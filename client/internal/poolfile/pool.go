@@ -24,15 +24,15 @@ var syntax = document.Syntax{
 	ShortForm: shortForm,
 	SetValue:  setValue,
 	UnsafeIfEmpty: map[string]string{
-		"spec.feeRecipient":    "the signer would check no fee recipient",
+		"spec.feeRecipient":    "the signer would not check the fee recipient",
 		"spec.maxKeys":         "the number of keys would have no limit",
 		"spec.keystores":       "secrets could leave the cluster",
-		"spec.pauseOnSlashing": "a slashing would pause nothing",
+		"spec.pauseOnSlashing": "a slashing would not pause the pool",
 		"spec.shared":          "the pool would not be shared, and its pods' requests would cause deposits",
 		"spec.amountGwei":      "each deposit would be 32 ETH",
 		"spec.amountEth":       "each deposit would be 32 ETH",
 		"shared.copies":        "the pool would not be shared, and its pods' requests would cause deposits",
-		"builders.pubkeys":     "the bids of all builders would count",
+		"builders.pubkeys":     "bids from all builders would be accepted",
 	},
 }
 
@@ -128,7 +128,7 @@ func (p *Pool) checkZeros(spec map[string]document.Field) error {
 		{spec["shared"], "shared.copies", "the pool is not shared", p.Spec.Shared == wire.PoolSharing{}},
 		{spec["graffiti"], "graffiti", "validator clients use their own", p.Spec.Graffiti == ""},
 		{spec["builders"], "builders", "validator clients use their own", p.Spec.Builders == nil},
-		{spec[fieldBoost], fieldBoost, "it is 100", p.Spec.BuilderBoostFactor == nil},
+		{spec[fieldBoost], fieldBoost, "the factor is 100", p.Spec.BuilderBoostFactor == nil},
 	} {
 		if f.written.HasValue && f.zero {
 			p.Warnings = append(p.Warnings,
@@ -173,8 +173,8 @@ func (p *Pool) setBuilders(written []builder, line int) {
 	if len(withoutCap) == 0 {
 		return
 	}
-	p.Cautions = append(p.Cautions, fmt.Sprintf("line %d: %s is missing for %s, so promised payments count as 0, "+
-		"and a relay that promises its whole bid never wins: write unlimited or an amount to trust promises "+
-		"(Lodestar first needs --allowDangerousTrustedPayments), or 0 to count only payments that the chain enforces",
+	p.Cautions = append(p.Cautions, fmt.Sprintf("line %d: %s is missing for %s, so promised payments count as 0, and "+
+		"a relay that promises its whole bid never wins. To trust promises, write an amount or unlimited (Lodestar "+
+		"first needs --allowDangerousTrustedPayments). To count only payments that the chain enforces, write 0",
 		line, fieldCap, strings.Join(withoutCap, ", ")))
 }

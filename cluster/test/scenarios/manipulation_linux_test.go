@@ -277,12 +277,12 @@ func manipulationCases(
 			cluster: func(c *wire.Cluster) { c.ClusterID = "another" },
 			answer:  func(a *wire.Allocation, _ wire.Allocation) { a.ClusterID = "another" },
 		}, own, wire.ErrSealed, ""},
-		"older fence": {manipulation{}, newer, client.ErrAnswer, "was seen before"},
+		"older fence": {manipulation{}, newer, client.ErrAnswer, "an earlier answer had"},
 		"older fence, with a newer one": {
 			manipulation{answer: func(a *wire.Allocation, _ wire.Allocation) { a.Fence++ }},
 			newer,
 			client.ErrAnswer,
-			"secrets with fence",
+			"the secrets have fence",
 		},
 		"X25519 where ML-KEM was asked": {
 			manipulation{request: func(r *wire.AllocationRequest) { r.Recipient = weak }},

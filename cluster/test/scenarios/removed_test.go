@@ -32,7 +32,7 @@ func TestRemovedNodeSendsItsCallersToTheMembers(t *testing.T) {
 
 	out, err := run(3, "cluster", "remove", "n1", "--force")
 	require.NoError(t, err, out)
-	require.Contains(t, out, "--signer of every signer-proxy must have the remaining members: n2, n3.")
+	require.Contains(t, out, "--signer of every signer-proxy to the remaining members: n2, n3.")
 	require.Regexp(t, `--peers n2=\S+,n3=\S+\n$`, out)
 
 	require.Eventually(t, func() bool {

@@ -40,7 +40,7 @@ func AuditCommand(a *kit.App, keyOfFlag keyResolver) *cobra.Command {
 	list.Example = "  keysteward audit list --last 20\n  keysteward audit list --object staking/validator-0"
 	flags := list.Flags()
 	flags.StringVar(&l.filter.Action, "action", "",
-		"show only this action, such as key.disclose, or all that begin with key.")
+		"show only this action, such as key.disclose, or a prefix that ends in a dot, such as key.")
 	flags.StringVar(&l.filter.Caller, "caller", "", "show only actions of the caller with this name")
 	flags.StringVar(&l.filter.Object, "object", "",
 		"show only actions on this object, such as default/validator-0 or a public key")
@@ -99,7 +99,7 @@ func (l *auditListFlags) run(ctx context.Context, cmd *cobra.Command, c *client.
 	return l.Print(cmd.OutOrStdout(), all, func(g *kit.Grid) {
 		auditTable(g, all)
 		if l.filter.Key != "" {
-			g.Note("keysteward keys show says which pods these records can lack")
+			g.Note("some pods may be missing from these records: see keysteward keys show")
 		}
 	})
 }
@@ -110,7 +110,8 @@ func auditTable(g *kit.Grid, all AuditListing) {
 		g.Row(r.Seq, time.UnixMilli(r.WallMs).UTC().Format("2006-01-02 15:04:05Z"),
 			callerText(r.Caller), r.Caller["remote"], r.Action, r.Object, r.Outcome, detailText(r))
 	}
-	g.Note("%s; the cluster keeps %d to %d", format.Plural(len(all.Records), "record"), all.Anchor.Seq+1, all.Head.Seq)
+	g.Note("%s; the cluster keeps records %d to %d",
+		format.Plural(len(all.Records), "record"), all.Anchor.Seq+1, all.Head.Seq)
 }
 
 // detailText returns the detail of a record. A refusal is recorded as a code with arguments, which

@@ -32,25 +32,26 @@ func auditVerifyCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify",
 		Short: "Verify the audit hash chain",
-		Long: `Verify the audit hash chain. The command reads all audit records that the cluster keeps
-and recomputes their hashes locally. Exit code 0 only if the chain is intact.
+		Long: `Verify the audit hash chain. The command reads all audit records that the cluster keeps and
+recomputes their hashes locally. The exit code is 0 only if the chain is intact.
 
 The last line is the head: SEQ:HASH of the newest record. Save it where no node can write,
-and pass it as --head next time. Nothing else detects a chain that was rewritten as a
-whole, or truncated. A head that the cluster no longer keeps fails as too old, unless a
-file has it. The line before the head says since when no record is missing.
+and pass it as --head next time. Nothing else detects a chain that was rewritten as a whole,
+or truncated. If the cluster no longer keeps that record, verification fails unless a file
+contains it. The line before the head says since when the log is complete.
 
 --file verifies files that a node wrote with --audit-file, the oldest first, and compares
 them with the cluster. Verification fails if files are empty, begin after the cluster's
-oldest record, have gaps (--allow-gaps accepts these), or end before its newest record.
-Records of the last 5 seconds, by the clocks of this machine and the leader, and --max-lag
-records may be missing at the end. Without --server or --context only the files are
+oldest record, have gaps (--allow-gaps accepts these), or end before its newest record. At
+their end, the files may lack --max-lag records, and the records of the last 5 seconds (by
+the clocks of this machine and the leader). Without --server or --context only the files are
 verified; a missing end is then detected only by a saved --head. Exact repetitions of
 records are accepted.
 
-A restore discards the cluster's records after the backup, and is shown as a note. Files
-keep them: give those from before and after the restore, or the discarded records count as
-a gap. A --head that it discarded is verified only with these files.
+A restore discards the cluster's records after the backup, and is shown as a note. Audit
+files keep those records, so give the files from before and after the restore, or the
+discarded records count as a gap. A --head that the restore discarded can be verified only
+with these files.
 
 ` + kit.ExitHelp,
 		Example: `  keysteward audit verify
@@ -68,9 +69,9 @@ a gap. A --head that it discarded is verified only with these files.
 	cmd.Flags().StringArrayVar(&f.files, "file", nil, "audit file of a node; repeat for several, the oldest first")
 	cmd.Flags().StringSliceVar(&f.heads, "head", nil, "SEQ:HASH from an earlier verification")
 	cmd.Flags().BoolVar(&f.allowGaps, "allow-gaps", false,
-		"accept files without their first records, with recorded gaps, or without what a restore discarded")
+		"accept files that lack their first records or those that a restore discarded, or that have recorded gaps")
 	cmd.Flags().Uint64Var(&f.maxLag, "max-lag", 0,
-		"allow the files to be this many records behind the cluster, as periodic copies are")
+		"number of records by which the files may lag behind the cluster, as periodic copies do")
 	_ = cmd.MarkFlagFilename("file")
 	return cmd
 }
@@ -102,7 +103,7 @@ func (f *auditVerifyFlags) verify(
 	lacksFile := len(f.files) == 0 && (f.allowGaps || f.maxLag > 0)
 	lacksServer := c == nil && f.maxLag > 0
 	if lacksFile || lacksServer {
-		return nil, kit.Usagef("--allow-gaps needs --file, --max-lag needs --file and --server")
+		return nil, kit.Usagef("--allow-gaps needs --file, and --max-lag needs both --file and --server")
 	}
 	bounds := auditverify.Bounds{AllowGaps: f.allowGaps, MaxLag: f.maxLag, Asked: time.Now()}
 	if c != nil && len(f.files) > 0 {

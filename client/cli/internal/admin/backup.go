@@ -31,9 +31,10 @@ func BackupCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup",
 		Short: "Download a backup",
-		Long: `Download a backup: one consistent state of the cluster, with every acknowledged change.
-It comes from the leader. With --stale it comes from any member, also without a leader,
-and recent changes may be missing. The backup is checked before the file gets its name.
+		Long: `Download a backup: one consistent state of the cluster, with every acknowledged change. It
+comes from the leader. With --stale it comes from any member, even if there is no leader,
+and recent changes may be missing. The download is checked before it is renamed to the
+output file.
 
 Its secrets are encrypted. Restoring them needs a key-encryption key of the cluster
 (--seal of the servers), which the backup does not contain: keep both, in different
@@ -48,7 +49,8 @@ places. Names, counts and public keys are readable in the file.
 	}
 	f.AddTo(cmd, 0)
 	cmd.Flags().StringVarP(&f.out, "output", "o", "",
-		"output file, replaced if it exists; -: standard output (default: cluster and time, in this folder)")
+		"output file, replaced if it exists; -: standard output (default: "+
+			"a name from cluster and time, in this folder)")
 	cmd.Flags().BoolVar(&f.stale, "stale", false, "download from any member, which may lack recent changes")
 	kit.RenameToOut(cmd, "output")
 	kit.AllowStdout(cmd, "-")
@@ -93,7 +95,8 @@ func (f *backupFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c
 	return nil
 }
 
-var ErrInterrupted = errors.New("download interrupted, and standard output cannot be rewound: repeat it")
+var ErrInterrupted = errors.New(
+	"the download was interrupted, and standard output cannot be rewound: repeat the command")
 
 // toPipe downloads a backup to out, and verifies it while it is written.
 func (f *backupFlags) toPipe(ctx context.Context, out io.Writer, m *kit.Meter, c *client.Client) error {

@@ -36,7 +36,7 @@ func backupStatusCommand(a *kit.App) *cobra.Command {
 			}
 			return errors.New(b.FilesError)
 		})
-	cmd.Flags().BoolVar(&files, "files", false, "list the backups with the key-encryption keys that they need")
+	cmd.Flags().BoolVar(&files, "files", false, "list the backups, and the key-encryption keys that each one needs")
 	return cmd
 }
 

@@ -44,10 +44,10 @@ STATE is "ready" for a healthy member, else one or more of:
   lagging      it lacks more than ` + strconv.Itoa(laggingEntries) + ` log entries
   not-ready    a line below has the reason
 
-AGE is the time since the leader last heard from the member, and so the age of its STATE
-and LAG. If a follower answers instead, it is the time since that one heard from a leader.
-The lines about single members are their answers to this command. --output wide adds
-those that report no problem: free disk space, and a complete deposit index.
+AGE is the time since the leader last heard from the member, so it says how old STATE and
+LAG are. If a follower answers this command, AGE is the time since that follower heard from
+a leader. The lines below the table come from each member directly. --output wide adds the
+lines that report no problem: free disk space, and a complete deposit index.
 
 ` + kit.ExitHelp
 	return kit.Group("cluster", "Manage cluster members",
@@ -145,7 +145,7 @@ func (s clusterState) summary(g *kit.Grid) {
 	fromLeader := slices.ContainsFunc(s.Nodes, func(n wire.Node) bool { return n.Lag >= 0 })
 	switch voters, _ := s.voters(); {
 	case s.Removed:
-		g.Note("%s, term %d, as last known to a removed node", name, s.Term)
+		g.Note("%s, term %d, as last seen by a removed node", name, s.Term)
 	case s.Leader == "":
 		g.Note("%s, term %d", name, s.Term)
 		g.Note("NO LEADER: changes are not possible")
@@ -153,7 +153,7 @@ func (s clusterState) summary(g *kit.Grid) {
 		g.Note("%s, term %d", name, s.Term)
 		g.Note("NO QUORUM: changes are not possible")
 	case !fromLeader:
-		g.Note("%s, term %d, as known to a follower: this command cannot reach the leader", name, s.Term)
+		g.Note("%s, term %d, according to a follower: this command cannot reach the leader", name, s.Term)
 	default:
 		g.Note("%s, term %d; tolerates the loss of %s", name, s.Term, format.Plural(s.FailureTolerance, "voter"))
 		if s.FailureTolerance == 0 && voters > 1 {

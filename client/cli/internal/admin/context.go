@@ -119,7 +119,7 @@ func warnIfContextOverridden(a *kit.App, cmd *cobra.Command) {
 		}
 	}
 	if len(set) > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: variables override the current context: unset %s\n",
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: environment variables override the current context: unset %s\n",
 			strings.Join(set, " "))
 	}
 }

@@ -31,9 +31,9 @@ type eventFlags struct {
 func EventsCommand(a *kit.App) *cobra.Command {
 	l := &eventFlags{}
 	l.Appends = true
-	cmd := l.ByPod(l.List(a, "events", "List what happened, oldest first", kit.NoArguments, l.run))
-	cmd.Long = "List the newest events, as the web page's Activity does. With --namespace or --pod, list only\n" +
-		"the events of pods. --output wide has the whole detail of each, with the UIDs of pods."
+	cmd := l.ByPod(l.List(a, "events", "List recent events, oldest first", kit.NoArguments, l.run))
+	cmd.Long = "List the newest events, as shown under Activity on the web page. With --namespace or --pod,\n" +
+		"list only the events of pods. --output wide shows full details, including the UIDs of pods."
 	cmd.Flags().IntVar(&l.last, "last", 100, "number of the newest events to show, at most 1000")
 	kit.WithoutVariable(cmd, "last")
 	return cmd
@@ -59,7 +59,7 @@ func (l *eventFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Clie
 	case l.continued && len(list) == 0:
 		return nil
 	case l.continued && len(list) == maxEvents:
-		kit.Warn(cmd, fmt.Sprintf("events before %d can be missing, because too many came at once", list[0].Seq))
+		kit.Warn(cmd, fmt.Sprintf("events before %d may be missing, because too many arrived at once", list[0].Seq))
 	}
 	err = l.Print(cmd.OutOrStdout(), wire.EventList{Events: kit.OrEmpty(list)}, func(g *kit.Grid) { l.table(g, list) })
 	l.continued = l.Watching

@@ -45,19 +45,19 @@ func LoginCommand(a *kit.App) *cobra.Command {
 name is CONTEXT, or the first server's host. Without --server, the command
 replaces the credentials of CONTEXT, or of the current context.
 
-Of --token-file, --client-cert, --client-key and --ca-file the paths are saved.
-Without them the token comes from KEYSTEWARD_TOKEN, a prompt, or standard input.
-It is stored unencrypted, in a file that only you can read.
+For --token-file, --client-cert, --client-key and --ca-file, only the paths are saved.
+Without these flags, the token comes from KEYSTEWARD_TOKEN, a prompt, or standard input, and
+is stored unencrypted, in a file that only you can read.
 
-With --sso you sign in with your company's account, in a browser ($BROWSER, or
-the system's). That gets you the kubeconfigs of your logical clouds and nothing
-else, whatever your role. The context then keeps signing in this way. It also
-keeps a copy of --ca-file, so you can delete that file.
+With --sso you sign in with your company's account, in a browser ($BROWSER, or the system's
+default). This gives access only to the kubeconfigs of your logical clouds, whatever your
+role. Later logins to this context use --sso too. The context keeps a copy of --ca-file, so
+you can delete that file.
 
-With --kubernetes, commands reach the members through the Kubernetes API, with
-your kubeconfig. Unless you give credentials, they read the administrator's
-certificate from the Secret RELEASE-admin each time, and no secret is stored.
-The context's name is then CONTEXT, or the release's.
+With --kubernetes, commands reach the members through the Kubernetes API, with your
+kubeconfig. Unless you give credentials, they read the administrator's certificate from the
+Secret RELEASE-admin each time, and no secret is stored. The context's name is then CONTEXT,
+or the name of the release.
 
 ` + kit.ExitHelp,
 		Example: `  keysteward login prod --server https://node-1:8200 --ca-file ca.pem
@@ -69,11 +69,11 @@ The context's name is then CONTEXT, or the release's.
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
 	cmd.Flags().BoolVar(&f.force, "force", false,
-		"replace a context that has other servers, or with --sso other credentials")
+		"replace a context that has different servers or, with --sso, different credentials")
 	cmd.Flags().BoolVar(&f.sso, "sso", false, "sign in with your company's account, to get your own kubeconfigs")
 	cmd.Flags().StringVar(&f.preferredCloud, "prefer-cloud", "",
-		"with --sso, if not all your groups fit into a session: "+
-			"PROJECT/CLOUD whose groups come first (default: unchanged)")
+		"with --sso: PROJECT/CLOUD whose groups to keep if your "+
+			"groups do not all fit into a session (default: unchanged)")
 	f.browser.AddTo(cmd)
 	f.addKubernetesFlags(cmd)
 	return cmd
@@ -151,7 +151,7 @@ func (f *loginFlags) target(cmd *cobra.Command, a *kit.App, name string) (string
 		old, found := file.Get(cmp.Or(name, selected, file.Current))
 		if !found {
 			return "", kit.Usagef(
-				"--server is required for a new context, such as https://node-1:8200, or else --kubernetes")
+				"a new context needs --server, such as https://node-1:8200, or --kubernetes")
 		}
 		name = old.Name
 		f.Servers = old.Servers
@@ -169,7 +169,7 @@ func (f *loginFlags) target(cmd *cobra.Command, a *kit.App, name string) (string
 		f.Saved = old
 		f.CAFile = cmp.Or(f.CAFile, old.CAFile)
 	case found && !f.force:
-		return "", fmt.Errorf("context %s has other servers (%s): choose another name, or replace it with --force",
+		return "", fmt.Errorf("context %s has different servers (%s): choose another name, or replace it with --force",
 			name, strings.Join(old.Servers, ","))
 	}
 	return name, nil
@@ -217,7 +217,7 @@ var cloudPath = regexp.MustCompile(`^[\w.-]+/[\w.-]+$`)
 func (f *loginFlags) checkSSO(cmd *cobra.Command) error {
 	for _, flag := range []string{"kubernetes", "token-file", "client-cert", "client-key"} {
 		if f.sso && cmd.Flags().Changed(flag) {
-			return kit.Usagef("--sso excludes --%s and its variable %s", flag, kit.EnvName(flag))
+			return kit.Usagef("--sso cannot be used with --%s or its variable %s", flag, kit.EnvName(flag))
 		}
 	}
 	if f.preferredCloud != "" && !cloudPath.MatchString(f.preferredCloud) {
@@ -238,7 +238,8 @@ func (f *loginFlags) signIn(cmd *cobra.Command, a *kit.App) (err error) {
 	hasOtherCredentials := !old.SSO && old.TokenFile+old.ClientCert != ""
 	switch {
 	case old.Kubernetes.IsSet():
-		return kit.Usagef("context %s reaches its servers through Kubernetes, which a browser cannot: give --server",
+		return kit.Usagef(
+			"context %s reaches its servers through Kubernetes, but a browser needs their address: give --server",
 			old.Name)
 	case hasOtherCredentials && !f.force:
 		// The stored token may be an admin's only copy.
@@ -252,7 +253,7 @@ func (f *loginFlags) signIn(cmd *cobra.Command, a *kit.App) (err error) {
 	}
 	f.Token, err = f.browser.SignIn(cmd.Context(), cmd, a, &f.Connection)
 	if errors.Is(err, sso.ErrNoAnswer) {
-		return fmt.Errorf("%w: see whether the browser shows a reason, and repeat the command", err)
+		return fmt.Errorf("%w: check the browser for a reason, and repeat the command", err)
 	}
 	return err
 }

@@ -67,7 +67,8 @@ func (f *loginFlags) kubernetesTarget(
 		return "", err
 	}
 	if old, found := file.Get(name); found && old.Kubernetes != f.release && !f.force {
-		return "", fmt.Errorf("context %s is another cluster: choose another name, or replace it with --force", name)
+		return "", fmt.Errorf("context %s belongs to another cluster: choose another name, or replace it with --force",
+			name)
 	}
 	release, err := kubeaccess.Open(f.release)
 	if err != nil {

@@ -16,9 +16,10 @@ func LogoutCommand(a *kit.App) *cobra.Command {
 		Use:   "logout [CONTEXT]",
 		Short: "Remove the credentials from a context",
 		Long: `Remove the credentials from CONTEXT, or from the current context, and delete the token that
-login stored. Your own token and certificate files stay. So do the servers, for the next
-keysteward login. A context of login --kubernetes is deleted, because it needs no credentials.
-After login --sso, the session and the tokens that kubectl got with it are deleted.
+login stored. Your own token and certificate files are kept, and the context keeps its
+servers for the next keysteward login. A context from login --kubernetes is deleted, because
+it needs no credentials. After login --sso, the session and the tokens that kubectl got with
+it are deleted.
 
 The command needs no server and revokes nothing: see keysteward tokens revoke.`,
 		Args: kit.OptionalArgument("context"),
@@ -34,7 +35,7 @@ func logout(cmd *cobra.Command, a *kit.App, args []string) error {
 		if len(args) > 0 {
 			name = args[0]
 		} else if name == "" {
-			return errors.New("no current context: name one of keysteward context list")
+			return errors.New("no current context: name a context from keysteward context list")
 		}
 		before, err = kit.FindContext(file, name)
 		if err == nil {

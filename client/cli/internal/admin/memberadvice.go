@@ -35,8 +35,8 @@ func (f *memberFlags) adviseAfterJoin(ctx context.Context, cmd *cobra.Command, c
 	}
 	cluster, member, err := f.lookUpMember(ctx, c, id)
 	if member.ID == "" {
-		advise(cmd, "Cannot read the members (%v). Give all of them a --peers with the addresses "+
-			"of keysteward cluster status, and check that none is sealed.", err)
+		advise(cmd, "Cannot list the members (%v). Set --peers on all of them to the "+
+			"addresses in keysteward cluster status, and check that none is sealed.", err)
 		return
 	}
 	if member.API != "" {
@@ -88,11 +88,11 @@ func adviseOnSeal(ctx context.Context, cmd *cobra.Command, c *client.Client, mem
 			"keysteward server seal-id on its machine, then run: keysteward seal add %s", member.ID, own[addable].ID)
 	case addable >= 0:
 		// The leader can add any other kind of key only if it has that key itself.
-		advise(cmd, "%s is sealed, because the cluster does not use its key-encryption key. Restart it with the "+
-			"members' --seal. Or give all members its key as well, then run: keysteward seal add %s",
+		advise(cmd, "%s is sealed, because the cluster does not use its key-encryption key. Restart it with the same "+
+			"--seal as the other members. Or give its key to all members, then run: keysteward seal add %s",
 			member.ID, own[addable].ID)
 	case member.Sealed:
-		advise(cmd, "%s is sealed. keysteward seal status says why, and whether it needs keysteward seal add.",
+		advise(cmd, "%s is sealed. Run keysteward seal status to see why, and whether it needs keysteward seal add.",
 			member.ID)
 	}
 }
@@ -111,8 +111,9 @@ func (f *memberFlags) adviseAfterRemoval(
 			"with an empty folder, it can join again.", id)
 		names := kit.Each(cluster.Nodes, nameOfMember)
 		slices.Sort(names)
-		advise(cmd, "If pods use the remote signer, the --signer of every signer-proxy must have the "+
-			"remaining members: %s. A proxy does not find them by itself.", strings.Join(names, ", "))
+		advise(cmd, "If pods use the remote signer, set --signer of every signer-proxy to the remaining members: "+
+			"%s. A proxy does not discover them automatically.",
+			strings.Join(names, ", "))
 	}
 	adviseOnPeers(cmd, cluster)
 }
@@ -144,7 +145,7 @@ func sealKeysForAdvice(ctx context.Context, c *client.Client) ([]wire.SealKey, e
 func adviseOnPeers(cmd *cobra.Command, cluster wire.Cluster) {
 	peers := kit.Each(cluster.Nodes, func(n wire.Node) string { return nameOfMember(n) + "=" + n.Raft })
 	slices.Sort(peers)
-	lead := "From their next start, give all members"
+	lead := "At their next start, give all members"
 	if cluster.StatefulSet {
 		lead = "The StatefulSet's pods keep their flags. Any other node needs"
 	}

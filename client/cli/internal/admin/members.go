@@ -34,11 +34,11 @@ func joinCommand(a *kit.App) *cobra.Command {
 		Long: `Add a node and wait until it votes. HOST:PORT is the node's --advertise-raft. The
 node must be running, with an empty data folder, --peers of this cluster and --invited.
 
-Nodes that continue the series of founding members (ks-3 after ks-2), and members that
-lost their disk, join automatically.
+A node joins automatically if its name continues the series of the initial members (ks-3
+after ks-2), or if it is a member that lost its disk.
 
-Standard error ends with the --peers that fits now. If the node is sealed, it also names
-the key for keysteward seal add.
+The command prints the updated --peers on standard error. If the node is sealed, it also
+names the key to add with keysteward seal add.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward cluster join node-4:8300",
@@ -111,17 +111,25 @@ func removeMemberCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove NODE",
 		Short: "Remove a member",
-		Long: `Remove a member, by ID or name. Stop its process before or after. A node with its data
-cannot join again, but one with an empty folder can: disable the node's service before you
-delete the folder. In Kubernetes, scale the StatefulSet instead.
+		Long: `Remove a member, by ID or name.
 
-The removal is rejected if the reachable members would lose the quorum, even with
---force. A reachable voter is removed only with --force if the cluster would tolerate
-fewer failures afterwards. Sealed voters cannot lead, and voters that cannot reach each
-other cannot elect each other, so both lower that number.
+Use this command when a machine is lost or no longer needed. In Kubernetes, scale the
+StatefulSet instead.
 
-Standard error ends with what is left to update: a TPM's key that no member uses, the
-proxies' --signer, and --peers.
+WARNING: the node cannot join again with its data, and the cluster may tolerate fewer
+failures afterwards. The removed machine still has the cluster's encrypted secrets, and a
+key-encryption key for them.
+
+Steps:
+ 1. Check with keysteward cluster status that the other members are ready.
+ 2. Run this command. Stop the node's process before or after.
+ 3. Disable the node's service, and only then delete its data folder: with an empty folder,
+    the node can join again.
+ 4. Follow the advice that the command prints on standard error: remove the key of an unused
+    TPM, and update the proxies' --signer and the members' --peers.
+
+The cluster rejects a removal that would lose the quorum, even with --force. For other
+refusals, see "A node is down" in the runbook.
 
 ` + kit.ExitHelp,
 		Args: kit.OneArgument("node"),
@@ -144,7 +152,7 @@ proxies' --signer, and --peers.
 		}),
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
-	cmd.Flags().BoolVar(&f.force, "force", false, "remove the member even if fewer failures are tolerated afterwards")
+	cmd.Flags().BoolVar(&f.force, "force", false, "remove the member even if the cluster then tolerates fewer failures")
 	return cmd
 }
 

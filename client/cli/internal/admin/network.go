@@ -22,36 +22,38 @@ type networkFlags struct {
 
 const historiesKeptWarning = "The signing histories and deposits stay as they are, " +
 	"so a network that was reset needs a new cluster instead. " +
-	"So does a cluster that pays, if the execution chain has a new genesis block"
+	"You also need a new cluster if this one pays deposits and the execution chain has a new genesis block"
 
 func setNetworkCommand(a *kit.App) *cobra.Command {
 	f := &networkFlags{}
 	cmd := &cobra.Command{
 		Use:   "set-network [NETWORK]",
-		Short: "Correct the network to which the data belongs",
-		Long: `Correct the network to which the data belongs: ` + strings.Join(validator.NetworkNames(), ", ") + `,
-or a custom one by its flags.
+		Short: "Correct the network that the cluster has recorded",
+		Long: `Correct the network that the cluster has recorded. For a custom network, give its values as
+flags. Otherwise NETWORK is one of: ` + strings.Join(validator.NetworkNames(), ", ") + `.
 
-The cluster knows its network from the funding accounts and the first signature, and the
-genesis time of a custom one from a beacon node. A member whose flags contradict that
-signs, pays and hands out nothing.
+Use this command only if the record is wrong, as after a first start on the wrong network or
+a postponed genesis. The cluster records its network from the funding accounts and the first
+signature, and the genesis time of a custom network from a beacon node. A member whose flags
+contradict the record does not sign, pay or allocate keys.
 
-Use this command only if that record is wrong. It moves nothing: keys that were paid for on
-the old network count as paid, and keep their signing histories. To go from a test network
-to mainnet, create a new cluster with a new seed. A network that was reset needs a new
-cluster too. From feature level 12 on, you may have to repeat keys history confirm-chain
-afterwards.
+WARNING: this command moves nothing to the new network. Keys that were paid for on the old
+network still count as paid, but have no stake on the new one. All keys keep their signing
+histories, and a history with the wrong network's epochs can get a key slashed. To go from a
+test network to mainnet, create a new cluster with a new seed instead. A network that was
+reset needs a new cluster too.
 
-Another genesis is refused if a pod has asked this cluster to sign with a key that may have
-had a signer outside it. That key's history has the wrong epochs, so it could be slashed:
-move it into a new cluster from its former signer. A postponed genesis is accepted. A
-cluster below feature level 13 does not check this, so finish an upgrade first.
+Steps:
+ 1. Finish any upgrade. Only from feature level 13 on does the cluster refuse a change that
+    could get a key slashed.
+ 2. Restart all members with the flags of the right network. The leader refuses a network
+    that contradicts its own flags.
+ 3. Run this command. To correct only the genesis time, give just --genesis-time.
+ 4. Restart the members that keysteward status names. If it reports source-not-justified
+    again, repeat keysteward keys history confirm-chain.
 
-First restart all members with the flags of the right network: the leader refuses a network
-that contradicts its own flags. --genesis-time alone corrects only that time, which the
-leader's flags or one of its beacon nodes must have. Afterwards, restart the members that
-keysteward status names. A cluster that pays cannot follow a postponed genesis that also
-changes the execution chain's genesis block: create a new cluster then.
+For refusals and for a postponed genesis, see "A member has another network" and "The
+network was reset" in the runbook.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward cluster set-network hoodi",
@@ -110,8 +112,8 @@ func (f *networkFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cl
 func (f *networkFlags) wanted(args []string) (wire.Network, error) {
 	isCustom := f.custom != wire.Network{}
 	if isCustom == (len(args) > 0) {
-		return f.custom, kit.Usagef("give either the name of a network, " +
-			"or a custom one's --chain-id, --genesis-validators-root or --genesis-time")
+		return f.custom, kit.Usagef("give either the name of a network, or --chain-id, " +
+			"--genesis-validators-root or --genesis-time for a custom network")
 	}
 	if isCustom {
 		return f.custom, nil

@@ -36,7 +36,7 @@ func (f *personFlags) addTo(cmd *cobra.Command) {
 	cmd.Args = kit.OptionalArgument("address")
 	f.AddTo(cmd, kit.DefaultTimeout)
 	cmd.Flags().StringVar(&f.person.Subject, "subject", "",
-		"instead of an address: the person's subject at the OIDC provider")
+		"the person's subject at the OIDC provider, instead of an email address")
 	kit.WithoutVariable(cmd, "subject")
 }
 
@@ -48,7 +48,7 @@ func (f *personFlags) read(args []string) (wire.Person, error) {
 		p.Subject = subject
 	}
 	if (p.Email == "") == (p.Subject == "") {
-		return p, kit.Usagef("give either the person's address or --subject")
+		return p, kit.Usagef("give either the person's email address or --subject")
 	}
 	return p, nil
 }
@@ -60,20 +60,24 @@ func suspendCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "suspend [ADDRESS]",
 		Short: "Suspend a person everywhere",
-		Long: `Suspend a person everywhere. No session of hers is served any more, whatever her role, and her
-service accounts are deleted in all Kubernetes clusters. A restore keeps the suspension.
+		Long: `Suspend a person everywhere. All of the person's sessions are rejected, whatever their role,
+and their service accounts are deleted in all Kubernetes clusters. A restore keeps the
+suspension.
 
-The subjects that have used her address lose their logical clouds too, under any address. They
-keep their roles, so also suspend the --subject of anybody whose role is not user.
+Every OIDC subject that has used the address also loses its logical clouds, even under
+another address. It keeps its role there, so also suspend the --subject of anybody whose
+role is not user.
 
-If the OIDC provider gives no addresses, a new address is refused, because that could keep
-everybody from signing in. Give her --subject instead.
+If the OIDC provider supplies no email addresses, give --subject instead. Suspending a new
+address is then refused, because it could keep everybody from signing in.
 
-The command fails if some cluster has not confirmed the deletion, or if it has evidence that she
-can still get in. The suspension is stored even then. Repeat the command to check again.
+The command fails if a cluster has not confirmed the deletion, or if there is evidence that
+the person still has access. The suspension is stored even then. Repeat the command to check
+again.
 
-Access tokens, certificates and downloaded kubeconfigs outlast a suspension. The command lists
-the tokens that have her name or were created under it, and says where to find her downloads.
+Access tokens, certificates and downloaded kubeconfigs stay valid. The command lists the
+tokens that have the person's name or were created under it, and says how to list their
+downloads.
 
 ` + kit.ExitHelp,
 		Example: `  keysteward people suspend alice@example.org --reason "lost laptop"`,
@@ -108,8 +112,8 @@ func (f *personFlags) suspend(ctx context.Context, cmd *cobra.Command, c *client
 	kit.SetResult(cmd, fields)
 	f.printRemainingAccess(cmd, result)
 	if len(result.Suspension.Subjects) > 1 {
-		kit.Warn(cmd, "several subjects have used this address, and all lose their clouds: "+
-			"if one is another person's, suspend her own --subject, then resume the address")
+		kit.Warn(cmd, "several subjects have used this address, and all of them lose their clouds: "+
+			"if one belongs to another person, suspend only the intended --subject, then resume the address")
 	}
 	who := personText(result.Suspension)
 	if len(result.Subjects) > 0 {
@@ -125,7 +129,7 @@ func (f *personFlags) suspend(ctx context.Context, cmd *cobra.Command, c *client
 func (f *personFlags) printRemainingAccess(cmd *cobra.Command, result wire.SuspensionResult) {
 	for _, t := range result.Tokens {
 		kit.Warn(cmd,
-			fmt.Sprintf("the %s token %s, created by %s, outlasts the suspension: keysteward tokens revoke %s",
+			fmt.Sprintf("the %s token %s, created by %s, stays valid; to revoke it: keysteward tokens revoke %s",
 				t.Role, t.Name, t.CreatedBy, t.ID))
 	}
 	if f.Quiet {
@@ -133,13 +137,13 @@ func (f *personFlags) printRemainingAccess(cmd *cobra.Command, result wire.Suspe
 	}
 	note := func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), kit.OneLine(text)) }
 	for _, d := range result.Downloads {
-		note("keys and other users' kubeconfigs outlast the suspension; see what she downloaded: " +
+		note("downloaded keys and kubeconfigs of other users stay valid; to list the person's downloads: " +
 			"keysteward audit list --action " + d.Action + " --caller " + shell.Word(d.Caller))
 	}
 	for _, subject := range result.Subjects {
 		kept := "any role"
 		if !slices.Contains(result.Suspension.Subjects, subject) {
-			kept = "her clouds and any role"
+			kept = "access to clouds and any role"
 		}
 		note("to end " + kept + " under another address too: keysteward people suspend " +
 			shell.Word(subjectPrefix+subject))
@@ -154,12 +158,12 @@ func checkSuspended(who string, result wire.SuspensionResult) error {
 	}
 	pending := ""
 	if len(clusters) > 0 {
-		pending = "her tokens may work for up to an hour in " + strings.Join(clusters, ", ") +
-			": the leader keeps trying, and repeating this command checks again"
+		pending = "their tokens may work for up to an hour in " + strings.Join(clusters, ", ") +
+			": the leader keeps trying; repeat this command to check again"
 	}
 	switch gaps := strings.Join(result.Gaps, "; "); {
 	case gaps != "":
-		return fmt.Errorf("the suspension of %s is stored, but she may still get in: %s",
+		return fmt.Errorf("the suspension of %s is stored, but the person may still have access: %s",
 			who, joinNonEmpty("; ", gaps, pending))
 	case pending != "":
 		return fmt.Errorf("%s is suspended, but %s", who, pending)
@@ -168,12 +172,12 @@ func checkSuspended(who string, result wire.SuspensionResult) error {
 }
 
 func suspensionSummary(result wire.SuspensionResult) string {
-	text := "found no service account of hers: " +
+	text := "found no service account for this person: " +
 		"if you expected one, check the spelling, and suspend any former address too"
 	if result.DeletedAccounts > 0 {
 		text = "deleted " + format.Plural(result.DeletedAccounts, "service account")
 	} else if len(result.Subjects) > 0 {
-		text = "no service account of hers is left"
+		text = "the person has no service account left"
 	}
 	if len(result.Tokens) > 0 {
 		text += "; not revoked: " + format.Plural(len(result.Tokens), "access token")
@@ -181,7 +185,8 @@ func suspensionSummary(result wire.SuspensionResult) string {
 	parts := []string{text}
 	for _, subject := range result.Renamed {
 		word := kit.OneLine(shell.Word(subjectPrefix + subject))
-		parts = append(parts, "she keeps any role under another address until: keysteward people suspend "+word)
+		parts = append(parts, "the person keeps any role under another address until you run: "+
+			"keysteward people suspend "+word)
 	}
 	return strings.Join(parts, "; ")
 }
@@ -191,10 +196,12 @@ func resumePersonCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "resume [ADDRESS]",
 		Short: "Lift a person's suspension",
-		Long: `Lift a person's suspension, also for the subjects that it has found. She must sign in again.
-If her computer was stolen, first end its session at the OIDC provider.
+		Long: `Lift a person's suspension, including that of the subjects that have used the address. The
+person must sign in again. If their computer was stolen, first end its session at the OIDC
+provider.
 
-Below feature level 10, her earlier sessions work again until --session-duration ends them.
+Below feature level 10, the person's earlier sessions work again until --session-duration
+ends them.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward people resume alice@example.org",
@@ -214,9 +221,9 @@ func (f *personFlags) resume(ctx context.Context, cmd *cobra.Command, c *client.
 		return err
 	}
 	warnOfOtherSuspensions(ctx, cmd, c, lifted)
-	sessions := "she must sign in again"
+	sessions := "the person must sign in again"
 	if !lifted.SessionsEnded {
-		sessions = "her earlier sessions work again, because the cluster is below feature level 10"
+		sessions = "the person's earlier sessions work again, because the cluster is below feature level 10"
 	}
 	f.Done(cmd, kit.Fields{"suspension": lifted}, "the suspension of %s is lifted; %s", personText(lifted), sessions)
 	return nil
@@ -225,13 +232,14 @@ func (f *personFlags) resume(ctx context.Context, cmd *cobra.Command, c *client.
 func warnOfOtherSuspensions(ctx context.Context, cmd *cobra.Command, c *client.Client, lifted wire.Suspension) {
 	list, err := c.Suspensions(ctx)
 	if err != nil {
-		kit.Warn(cmd, "she may have further suspensions: "+err.Error())
+		kit.Warn(cmd, "cannot check for other suspensions of this person: "+err.Error())
 	}
 	personNames := namesInSuspension(lifted)
 	namesPerson := func(name string) bool { return slices.Contains(personNames, name) }
 	for _, s := range list {
 		if slices.ContainsFunc(namesInSuspension(s), namesPerson) {
-			kit.Warn(cmd, "another suspension still bars her: keysteward people resume "+shell.Word(personText(s)))
+			kit.Warn(cmd, "another suspension still applies; "+
+				"to lift it: keysteward people resume "+shell.Word(personText(s)))
 		}
 	}
 }

@@ -36,31 +36,30 @@ func confirmRestoreCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "confirm [--validators-stopped]",
 		Short: "Confirm a restore and resume operation",
-		Long: `Confirm a restore and resume operation. A restored cluster does not know what happened
-after the backup: a pod may hold a key that the backup lists as free. Until you confirm,
-no key is allocated, no deposit is signed, and no logical cloud changes.
+		Long: `Confirm a restore and resume operation.
 
-A cluster without validators needs no flag: stop the lost cluster, then confirm.
+Use this command when keysteward restore status names it as the next step. A restored
+cluster does not know what happened after the backup: a pod may hold a key that the backup
+lists as free. Until you confirm, no key is allocated, no deposit is signed, and no logical
+cloud changes.
 
---validators-stopped confirms that the lost cluster is stopped, and that this cluster's
-keystores are in use only in the pods that keysteward assignments lists for them. First stop
-all others permanently: a key that signs in two places is slashed. Pods of the remote signer
-and of shared pools keep running. Never run this command in a rehearsal, even if it would fail.
+WARNING: a key that signs in two places is slashed. The backup can also bring back orders
+for deposits that you have withdrawn or corrected since, and fee recipients that you have
+replaced. Never run this command in a rehearsal, even if it would fail.
 
-The cluster itself finds deposits and nonces that are newer than the backup. Until it has
-them, the command fails and reports what is missing. With a beacon node, it also fails until
-a whole epoch has shown that free and remote keys sign nowhere else. With
---wait it waits for both instead, but still fails if the chain shows that keys sign.
+Steps:
+ 1. Stop the lost cluster permanently. If it had no validators, run this command without
+    flags, and skip the other steps.
+ 2. Permanently stop every validator with a keystore that keysteward assignments does not
+    list for its pod. Pods of the remote signer and of shared pools keep running.
+ 3. Run this command with --validators-stopped, which confirms steps 1 and 2. Add --wait to
+    wait for the cluster's own checks, and --hold-deposits to pay nothing new until
+    keysteward deposits resume. Add --keep-fee-recipients if you changed a pool's fee
+    recipient after the backup, or the pool signs for the backup's address again.
+ 4. Follow keysteward restore status. The remote signer works again now; keystores and
+    exports wait for the servers' --rest-after-proof.
 
-Afterwards the remote signer works again. Keystores and exports wait for the servers'
---rest-after-proof, and keysteward restore status prints what is left to do.
-
-A backup can bring back orders that you have withdrawn or corrected since. With
---hold-deposits nothing new is paid until keysteward deposits resume. Without it, payments
-are held only if the cluster sees such a risk, which it may not after a loss of disks.
-
-A pool whose fee recipient was changed after the backup signs for the backup's again,
-unless you give --keep-fee-recipients. keysteward restore status names both addresses.
+If the command fails or keeps waiting, see "Restore a backup" in the runbook.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward restore confirm --validators-stopped --hold-deposits --wait",
@@ -76,11 +75,11 @@ unless you give --keep-fee-recipients. keysteward restore status names both addr
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
 	cmd.Flags().BoolVar(&f.wait, "wait", false,
-		"wait until the restore can be confirmed; only a --timeout on the command line limits that")
+		"wait until the restore can be confirmed, without a limit unless --timeout is on the command line")
 	kit.WithoutVariable(cmd, "wait")
 	cmd.Flags().BoolVar(&f.validatorsStopped, "validators-stopped", false,
-		"confirm that this cluster's keystores are in use "+
-			"only in the pods that assignments lists for them (required with validators)")
+		"confirm that no pod uses a keystore of this cluster unless keysteward assignments lists it for that pod "+
+			"(required with validators)")
 	cmd.Flags().BoolVar(&f.holdDeposits, "hold-deposits", false,
 		"pay nothing new until keysteward deposits resume (recommended)")
 	cmd.Flags().BoolVar(&f.keepFeeRecipients, "keep-fee-recipients", false,
@@ -108,7 +107,7 @@ func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 	namesAnother := f.number != 0 && f.number != before.Number
 	switch {
 	case before.Number == 0 || namesAnother:
-		return fmt.Errorf("no such restore to confirm: the last one has the number %d", before.Number)
+		return fmt.Errorf("no such restore to confirm: the last restore has the number %d", before.Number)
 	case !before.Open:
 		result = fmt.Sprintf("restore %d was already confirmed by %s", before.Number, before.ConfirmedBy)
 		if f.keepFeeRecipients {
@@ -128,7 +127,8 @@ func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 		}
 		if before.FeeRecipientsDiffer && !f.keepFeeRecipients {
 			kit.Warn(cmd,
-				"pools return to the backup's fee recipients, which were changed since: see keysteward restore status")
+				"pools return to the backup's fee recipients, although these were changed after the backup: "+
+					"see keysteward restore status")
 		}
 		for _, pool := range before.UnorderedFeeRecipients {
 			kit.Warn(cmd,
@@ -145,8 +145,8 @@ func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 func (f *restoreConfirmFlags) restoreToConfirm(ctx context.Context, c *client.Client) (wire.Restore, error) {
 	r, err := c.Restore(ctx)
 	if err == nil && !f.validatorsStopped && !r.Unused.Validators {
-		return r, kit.Usagef("--validators-stopped is required: it confirms that this cluster's " +
-			"keystores are in use only in the pods that keysteward assignments lists for them")
+		return r, kit.Usagef("--validators-stopped is required: it confirms that no pod uses a keystore " +
+			"of this cluster unless keysteward assignments lists it for that pod")
 	}
 	return r, err
 }
@@ -207,9 +207,9 @@ func (f *tokensConfirmFlags) command(a *kit.App) *cobra.Command {
 		Use:   "confirm {TOKEN... | --all}",
 		Short: "Reactivate tokens suspended by a restore",
 		Long: `Reactivate tokens suspended by a restore, by name or ID from keysteward tokens list. They
-are suspended because they may have been revoked after the backup: revoke those that
-should not work any more. --all skips those that the replaced state knew as revoked.
-Tokens of the servers' --token-hashes, certificates and pod tokens are not affected.
+are suspended because they may have been revoked after the backup: revoke those that should
+not work any more. --all skips tokens that the cluster knows were revoked. Tokens of the
+servers' --token-hashes, certificates and pod tokens are not affected.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward tokens confirm ci validator-0",
@@ -243,7 +243,7 @@ func (f *tokensConfirmFlags) run(ctx context.Context, cmd *cobra.Command, c *cli
 			case !t.Suspended || t.Expired:
 			case t.Revoked:
 				kit.Warn(cmd, fmt.Sprintf(
-					"skipped token %s (%s, role %s), which was revoked after the backup: only its ID confirms it",
+					"skipped token %s (%s, role %s), which was revoked after the backup: to reactivate it, give its ID",
 					t.ID, t.Name, t.Role))
 			default:
 				ids = append(ids, t.ID)
@@ -253,7 +253,7 @@ func (f *tokensConfirmFlags) run(ctx context.Context, cmd *cobra.Command, c *cli
 	confirmed := &wire.TokenList{Tokens: []wire.Token{}}
 	kit.SetResult(cmd, confirmed)
 	if len(ids) == 0 && !f.Quiet {
-		fmt.Fprintln(cmd.OutOrStdout(), "no token that is still valid is suspended")
+		fmt.Fprintln(cmd.OutOrStdout(), "nothing to do: no valid token is suspended")
 	}
 	for _, id := range ids {
 		t, err := c.ConfirmToken(ctx, id)

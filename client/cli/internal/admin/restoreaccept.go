@@ -32,13 +32,21 @@ func acceptBackupCommand(a *kit.App) *cobra.Command {
 	f := &acceptFlags{}
 	cmd := &cobra.Command{
 		Use:   "accept {POOL... | PROJECT/CLOUD... | --all}",
-		Short: "Give disputed pools and clouds the backup's version",
-		Long: `Give disputed pools and clouds the backup's version. A restore withholds what was taken
-back after the backup, and keysteward restore status names it. Use this command if the
-restore is meant to undo that, as after a mistaken deletion or an attack. To keep your
-changes instead, run keysteward apply with your present files.
+		Short: "Accept the backup's version of disputed pools and clouds",
+		Long: `Accept the backup's version of disputed pools and clouds.
 
-Clouds can be accepted once the restore is confirmed. No namespace is deleted.
+Use this command if the restore is meant to undo changes that were made after the backup,
+such as a mistaken deletion or an attack. The restore reports a dispute wherever undoing a
+change would grant, redirect or delete something.
+
+WARNING: accepting brings back the backup's permissions, withdrawal addresses and fee
+recipients, even if you replaced them on purpose. No namespace is deleted.
+
+Steps:
+ 1. Read the disputes in keysteward restore status.
+ 2. To keep your own changes, run keysteward apply with your current files instead.
+ 3. Run this command for the others. Clouds can be accepted only after the restore is
+    confirmed.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward restore accept acme shop/web",
@@ -67,7 +75,7 @@ func (f *acceptFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	})
 	for _, name := range names {
 		if !slices.ContainsFunc(chosen, func(d wire.RestoreChange) bool { return d.Name == name }) {
-			return fmt.Errorf("%.128q is no disputed pool or cloud: see keysteward restore status", name)
+			return fmt.Errorf("%.128q is not a disputed pool or cloud: see keysteward restore status", name)
 		}
 	}
 	accepted := []string{}

@@ -34,24 +34,31 @@ type restoreFlags struct {
 	unused wire.Unused
 }
 
-const restoreHelp = `Replace the cluster state with a backup, on all members at once or on none. The cluster
-may be new, or have its own state, which is lost. It takes the backup's cluster ID. The
-servers need a key-encryption key (--seal) of the cluster that made the backup.
+const restoreHelp = `Replace the cluster state with a backup, on all members at once or on none.
 
-The backup is a file on this machine. With --stored it is a name from keysteward backup
-list, and the leader reads it from its bucket or folder.
+Use this command to rebuild a lost cluster on new nodes, or to undo a mistake or an attack.
+The backup is a file on this machine. With --stored, it is a name from keysteward backup
+list, and the leader reads it from its bucket or folder. The cluster takes the backup's ID.
 
-First stop everything that the old cluster still runs. Two clusters with the same seed
-would allocate the same keys and make the same deposits.
+WARNING: the cluster's current state is lost, including all keys that were imported after
+the backup. --yes accepts that loss. If the cluster that made the backup still runs
+elsewhere, both clusters allocate the same keys and make the same deposits, and validators
+are slashed.
 
-Before it asks, the command shows what would change in pools, clouds, tokens and
-key-encryption keys, and names the keys that were imported after the backup, which are
-discarded. --yes consents to that. What you took back since the backup stays taken back
-until you decide otherwise.
+Steps:
+ 1. If you are replacing a cluster, stop all of its nodes permanently.
+ 2. Check that the servers have a key-encryption key (--seal) of the cluster that made the
+    backup. Authenticate with a certificate, or a token from the servers' --token-hashes:
+    the restore suspends all other access tokens.
+ 3. Run this command. Before it asks for confirmation, it shows the changes to pools,
+    clouds, tokens and key-encryption keys, and the imported keys that it would discard.
+    --dry-run shows the same and changes nothing.
+ 4. Follow keysteward restore status. Until you confirm the restore, every key is in
+    quarantine, no deposit is made, and no logical cloud is applied.
 
-Afterwards every key is in quarantine, tokens are suspended, and nothing is deposited or
-applied. Authenticate with a token of the servers' file (--token-hashes) or a certificate,
-and follow keysteward restore status.
+If the cluster made the backup itself, it keeps the restrictions that you have added since,
+until you decide otherwise. A new cluster does not know them, so repeat them. For details,
+see "Restore a backup" in the runbook.
 
 `
 
@@ -67,15 +74,14 @@ func restoreFileCommand(a *kit.App) *cobra.Command {
 	}
 	f.AddTo(cmd, 0)
 	cmd.Flags().StringVar(&f.replace, "replace-cluster", "",
-		"ID of the current cluster, if the backup is from another one: its whole state is lost")
+		"ID of the current cluster, required if the backup is from another cluster; the whole current state is lost")
 	cmd.Flags().BoolVar(&f.forceOlder, "force-older", false, "discard what this cluster did after the backup")
 	cmd.Flags().BoolVar(&f.stored, "stored", false,
 		"restore the backup with this name from the servers' bucket or folder")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false,
 		"show what the restore would change and discard, and change nothing")
 	cmd.Flags().BoolVar(&f.keepKEKs, "keep-removed-keks", false,
-		"do not remove key-encryption keys again that were removed after the backup: "+
-			"their holders can open new backups")
+		"bring back key-encryption keys that were removed after the backup; their holders can then decrypt new backups")
 	kit.WithoutVariable(cmd, "keep-removed-keks")
 	// Existing scripts may set KEYSTEWARD_DRY_RUN for other commands, and must still restore.
 	kit.WithoutVariable(cmd, "dry-run")
@@ -122,12 +128,12 @@ func (f *restoreFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, 
 		f.printChanges(cmd.ErrOrStderr(), done)
 	}
 	for _, secret := range discardedSecrets(done) {
-		kit.Warn(cmd, "discarded "+secret+": only your own copy or a newer backup brings it back")
+		kit.Warn(cmd, "discarded "+secret+": you can recover it only from your own copy or a newer backup")
 	}
 	if !f.Quiet {
 		fmt.Fprintf(cmd.OutOrStdout(),
-			"restored: cluster %s has its state of %s (index %d); it replaced cluster %s at index %d\n"+
-				"next: keysteward restore status\n",
+			"restored: cluster %s is back at its state of %s (index %d); "+
+				"it replaced cluster %s at index %d\nnext: keysteward restore status\n",
 			done.ClusterID, done.MadeAt.UTC().Format(timeLayout), done.Index, done.ReplacedCluster, done.ReplacedIndex)
 	}
 	return nil
@@ -199,7 +205,8 @@ func omitIfUnused(unused bool, text string) string {
 func (f *restoreFlags) printChanges(out io.Writer, r wire.RestoredBackup) {
 	if r.SubmittedExits != nil {
 		for _, pubkey := range *r.SubmittedExits {
-			fmt.Fprintf(out, "Not undone: the submitted exit of key %s, which is sent until the chain shows it.\n",
+			fmt.Fprintf(out,
+				"Not undone: the submitted exit of key %s. The cluster keeps sending it until the chain shows it.\n",
 				kit.OneLine(pubkey))
 		}
 	}

@@ -65,9 +65,9 @@ func effectsOfRestore(unused wire.Unused) string {
 	case wire.Unused{Validators: true}:
 		return "logical clouds do not change"
 	case wire.Unused{Clouds: true}:
-		return "keys do not change their holder, and deposits stop"
+		return "no keys are allocated, and deposits stop"
 	}
-	return "keys do not change their holder, deposits stop, and logical clouds do not change"
+	return "no keys are allocated, deposits stop, and logical clouds do not change"
 }
 
 func restoredKeyNotes(g *kit.Grid, r wire.Restore) {
@@ -129,9 +129,8 @@ func confirmationStep(r wire.Restore) restoreStep {
 	if r.CanHoldDeposits {
 		confirm += " --hold-deposits"
 	}
-	stop := "first stop the lost cluster, " +
-		"and every validator with a keystore that keysteward assignments does not list for it; " +
-		"pods of the remote signer and of shared pools keep running"
+	stop := "first stop the lost cluster, and every validator with a keystore that keysteward assignments does " +
+		"not list for its pod; pods of the remote signer and of shared pools keep running"
 	if r.FeeRecipientsDiffer {
 		confirm += " --keep-fee-recipients"
 		stop += "; leave out --keep-fee-recipients only if you want the backup's fee recipients, as after an attack"
@@ -149,8 +148,8 @@ func stepsAfter(r wire.Restore) []restoreStep {
 	return []restoreStep{
 		{
 			disputed(wire.RestoredKEK), "keysteward seal status",
-			"if the disputed key-encryption key is still there, add one that all members have " +
-				"with keysteward seal add ID; the leader then removes the disputed one",
+			"if the disputed key-encryption key is still listed, " +
+				"run keysteward seal add ID for a key that all members have; the leader then removes the disputed key",
 		},
 		{
 			r.SuspendedTokens > 0, "keysteward tokens confirm --all",
@@ -164,30 +163,30 @@ func stepsAfter(r wire.Restore) []restoreStep {
 		},
 		{
 			r.Open && r.ListedPods > 0, "keysteward assignments",
-			"run keysteward release --confirm-stopped for each pod that no longer exists, " +
-				"or other pods cause deposits in place of its keys",
+			"run keysteward release --confirm-stopped for each pod that no longer exists; " +
+				"otherwise its keys stay blocked, and other pods cause deposits for new ones",
 		},
 		{
 			len(r.UnorderedFeeRecipients) > 0, "keysteward apply -f FILE",
 			"choose the fee recipient of pool " + strings.Join(r.UnorderedFeeRecipients, ", ") +
-				" before you confirm: it is unknown which of the two addresses above is the later one",
+				" before you confirm: the cluster cannot tell which of the two addresses above is newer",
 		},
 		confirmationStep(r),
 		{
 			!r.Open && (disputed(wire.RestoredPool) || disputed(wire.RestoredCloud)), "keysteward apply -f FILE",
-			"with your present file of each disputed pool and cloud; " +
-				"for a cloud that is to stay terminated, keysteward clouds terminate; " +
-				"only if the restore is meant to undo your changes, keysteward restore accept NAME…",
+			"apply your current file for each disputed pool and cloud; " +
+				"if a cloud should stay terminated, run keysteward clouds terminate; " +
+				"only if the restore is meant to undo your changes, run keysteward restore accept NAME…",
 		},
 		{
 			!r.Open && disputed(wire.RestoredToken), "keysteward tokens revoke ID…",
-			"for the disputed tokens; only if the restore is meant to bring one back, keysteward tokens confirm ID",
+			"revoke the disputed tokens; " +
+				"only if the restore is meant to bring a token back, run keysteward tokens confirm ID",
 		},
 		{
 			!r.Open && r.SuspendedClouds > 0 && !r.Unused.Clouds, "keysteward apply -f FILE",
 			format.Plural(r.SuspendedClouds, "logical cloud") + " with suspended identities, " +
-				"which keysteward clouds users list shows: " +
-				"use files without the people who were removed after the backup",
+				"see keysteward clouds users list: apply files without the people who were removed after the backup",
 		},
 		{
 			r.UnplacedKeys > 0, "keysteward keys move PUBLICKEY… --pool NAME",
@@ -196,38 +195,37 @@ func stepsAfter(r wire.Restore) []restoreStep {
 		{
 			r.AdoptedKeys > r.ConfirmedAdoptedKeys, "keysteward keys confirm-stopped --all-adopted",
 			format.Plural(r.AdoptedKeys-r.ConfirmedAdoptedKeys, "key") +
-				" found on chain with deposits that the backup lacks: first stop the validators with their keystores",
+				" found on chain with deposits that the backup lacks: " +
+				"first stop any validators that have their keystores",
 		},
 		{
 			r.UnconfirmedImports > 0, "keysteward keys confirm-stopped --all-imported",
 			format.Plural(r.UnconfirmedImports, "imported key") +
-				" in quarantine: first stop the validators with their keystores",
+				" in quarantine: first stop any validators that have their keystores",
 		},
 		{
 			!r.Open && len(r.PodsWithPausedKeys) > 0, "keysteward resume PUBLICKEY… --confirm-stopped",
-			"for the paused keys of each pod that may still sign: " +
-				"first stop that pod permanently, or its validators are slashed; " +
-				"leave out a key whose pause has a further reason, because it may also run elsewhere",
+			"for the paused keys of each pod that may still sign: first stop that pod permanently, or its validators " +
+				"are slashed; skip any key that is also paused for another reason, because it may run elsewhere too",
 		},
 		{
 			!r.Open && len(r.PausedKeys) > 0, "keysteward keys retire PUBLICKEY --force --reason TEXT",
-			"for each paused key that stays elsewhere; to use one here, " +
-				"stop it there and run keysteward resume PUBLICKEY --confirm-stopped",
+			"retire each paused key that keeps running elsewhere; " +
+				"to use a key here instead, stop it there and run keysteward resume PUBLICKEY --confirm-stopped",
 		},
 		{
 			held, "keysteward pools list",
-			"pools are as in the backup: apply again what you changed since, " +
-				"above all withdrawal addresses, payers and sizes",
+			"pools are as in the backup: reapply your later changes, especially withdrawal addresses, payers and sizes",
 		},
 		{
 			held, "keysteward assignments",
-			"release each pod that no longer exists, " +
-				"and import the keys that are missing, or other pods cause deposits in their place",
+			"release each pod that no longer exists, and import any missing keys; " +
+				"otherwise other pods cause deposits for new keys",
 		},
 		{
 			held, "keysteward deposits resume",
-			"only if you want all that would be paid, once your pods have asked for their keys; " +
-				"this also ends any other stop, so first read keysteward status",
+			"wait until your pods have asked for their keys, and resume only if you want every deposit " +
+				"that is listed then; this also ends any other stop, so first read keysteward status",
 		},
 		{
 			!r.Open && r.DepositsStopped && !held, "keysteward deposits resume",
@@ -236,7 +234,8 @@ func stepsAfter(r wire.Restore) []restoreStep {
 		{
 			!r.Open && r.ListedPods > 0, "keysteward assignments",
 			format.Plural(r.ListedPods, "pod") +
-				" with keystores in quarantine: once the wait has ended, restart each, so that it asks again",
+				" with keystores in quarantine: " +
+				"after the wait has ended, restart each pod so that it requests its keys again",
 		},
 	}
 }

@@ -24,9 +24,9 @@ func SealCommand(a *kit.App) *cobra.Command {
 		"Show key-encryption keys and data key versions", kit.NoArguments, status.seal)
 	verifyCommand := verify.Command(a, "verify",
 		"Test the key-encryption keys of every node", kit.NoArguments, verify.verifySeal)
-	verifyCommand.Long = `Test the key-encryption keys (--seal) of every node, as after a restart. Exit code 1 if a
-node has no usable key, or is unreachable. Run this before you remove a key or restart
-nodes.`
+	verifyCommand.Long = `Test whether every node could use its key-encryption keys (--seal) after a restart. The exit
+code is 1 if a node has no usable key, or is unreachable. Run this before you remove a key
+or restart nodes.`
 	list := &listing{}
 	listCommand := list.List(a, "list", "List key-encryption keys", kit.NoArguments, list.sealKeys)
 	return kit.Group("seal", "Manage key-encryption keys",
@@ -243,8 +243,8 @@ func sealAddCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add ID",
 		Short: "Add a key-encryption key",
-		Long: `Add a key-encryption key that a node was given with --seal, and that keysteward seal status
-shows as not usable.
+		Long: `Add a key-encryption key to the cluster. A node must already have the key in its --seal;
+keysteward seal status then shows the key as not usable.
 
 The holder of an added key can decrypt every secret. For a TPM, first compare the ID with
 the output of
@@ -272,19 +272,23 @@ func sealRemoveCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove ID",
 		Short: "Remove a key-encryption key",
-		Long: `Remove a key-encryption key. The root key and the data key are replaced, and all secrets
-are re-encrypted. The removed key cannot decrypt anything encrypted from then on, not even
-together with an old backup.
+		Long: `Remove a key-encryption key. The root key and the data key are replaced, and all secrets are
+re-encrypted. The removed key cannot decrypt anything that is encrypted from then on, not
+even together with an old backup.
 
-The removed key still decrypts older data: old backups and, for days, the log, snapshots
-and freed disk blocks of the nodes. They contain the seed. If another party may have the
-key and any of these, all secrets are compromised: exit the validators. Wipe old disks.
+Use this command to replace a key, or when a key may have leaked or its machine is retired.
 
-Backups from before another key was added cannot be restored without the removed one. The
-command lists the scheduled ones: keep the key until they are deleted.
+WARNING: backups from before another key was added cannot be restored without the removed
+key. That key also still decrypts older data, which contains the seed: old backups and, for
+days, the nodes' logs, snapshots and freed disk blocks. If another party may have the key
+and any of these, all secrets are compromised: exit the validators.
 
-The last key cannot be removed. If a node has no other usable key, removal needs --force,
-and that node is sealed from then on.
+Steps:
+ 1. Give every node another key, and check it with keysteward seal verify. The last key
+    cannot be removed. With --force, a node that has no other usable key becomes sealed.
+ 2. Run this command. It lists the scheduled backups that need the removed key.
+ 3. Take a new backup, and keep the removed key until the older backups are deleted.
+ 4. Remove the key from the nodes' --seal, and wipe old disks.
 
 ` + kit.ExitHelp,
 		Example: `  keysteward seal remove "$(keysteward server seal-id --seal file:/etc/keysteward/old-kek)"`,
@@ -320,10 +324,10 @@ func removedKeyNotes(ctx context.Context, g *kit.Grid, c *client.Client, removed
 	ctx, cancel := context.WithTimeout(ctx, backupListTimeout)
 	defer cancel()
 	if err := scheduledBackupNotes(ctx, g, c, removed); err != nil {
-		g.Note("cannot check the scheduled backups: %v; repeat that with keysteward backup list", err)
+		g.Note("cannot check the scheduled backups: %v; check them with keysteward backup list", err)
 	}
-	g.Note("Keep %s as long as you keep a backup that needs it. For other files, also in folders of other nodes, "+
-		"keysteward backup show FILE lists the keys. Take a new backup now", removed)
+	g.Note("Keep %s as long as you keep a backup that needs it. To check other backups, including "+
+		"those in the folders of other nodes, run keysteward backup show FILE. Take a new backup now", removed)
 }
 
 func scheduledBackupNotes(ctx context.Context, g *kit.Grid, c *client.Client, removed string) error {

@@ -35,9 +35,9 @@ func StatusCommand(a *kit.App) *cobra.Command {
 	}
 	const short = "Show what needs attention, and what the cluster is doing"
 	cmd := f.Watchable(a, f.Command(a, "status", short, kit.NoArguments, run), run)
-	cmd.Long = `Show what needs attention and what to do about it, then the duties of the latest
-epochs, members, keys, deposits, money, signatures and logical clouds, as far as the
-cluster uses them. It also works without a leader.
+	cmd.Long = `Show what needs attention and what to do about it. A summary follows: the duties of the
+latest epochs, members, keys, deposits, money, signatures and logical clouds. Unused
+features are omitted. The command also works without a leader.
 
 Exit codes: 0 healthy; 1 something needs attention, or the request was rejected;
 2 invalid flag; 4 no server could answer. With --watch, the last state counts.

@@ -33,7 +33,7 @@ func periodText(d wire.ChainDuties) string {
 		text = fmt.Sprintf("from %s up to epoch %d", d.Since.Local().Format(dayAndTime), d.Epoch)
 	}
 	if d.UnreadEpochs > 0 {
-		text += fmt.Sprintf(", without %s that no beacon node served", format.Plural(d.UnreadEpochs, "epoch"))
+		text += fmt.Sprintf(", excluding %s that no beacon node could provide", format.Plural(d.UnreadEpochs, "epoch"))
 	}
 	return text
 }
@@ -145,9 +145,9 @@ func (v *statusView) chain() {
 		v.summaryLine("Chain", c.Fork.Name, finality)
 	}
 	for _, f := range c.ScheduledForks {
-		advice := "update all clients before; status cannot check every one"
+		advice := "update all clients before then; status cannot check all of them"
 		if !f.Known {
-			advice = "this version does not know it"
+			advice = "this version does not support it"
 		}
 		v.summaryLine("Fork", fmt.Sprintf("%s on %s, in epoch %d: %s",
 			f.Name, f.At.Local().Format(dayAndTime), f.Epoch, advice))
@@ -162,7 +162,7 @@ func (v *statusView) depositQueue() {
 	text := fmt.Sprintf("%s in the chain's queue of %s",
 		format.Plural(q.Keys, "key"), format.Plural(q.Length, "deposit"))
 	if v.Chain.NotFinalizing {
-		text += ", which needs finality"
+		text += ", which waits for finality"
 	} else if !q.LastExpected.IsZero() {
 		text += ", until about " + q.LastExpected.Local().Format(dayAndTime)
 	}

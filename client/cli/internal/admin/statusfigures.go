@@ -45,7 +45,7 @@ func (v *statusView) members() {
 		v.summaryLine("Members", "the cluster can lose "+format.Plural(c.FailureTolerance, "voter"))
 	}
 	if c.HeldFeatureLevel > 0 {
-		v.summaryLine("", fmt.Sprintf("--max-feature-level holds feature level %d, so the upgrade can be taken back",
+		v.summaryLine("", fmt.Sprintf("--max-feature-level holds feature level %d, so the upgrade can be rolled back",
 			c.HeldFeatureLevel))
 	}
 	width := 0
@@ -132,7 +132,7 @@ func (v *statusView) pools() {
 		if p.UnservedKeys > 0 {
 			parts = append(parts, format.Plural(p.UnservedKeys, "key")+" in no working pod")
 		} else if p.KeysLackingCopies > 0 {
-			parts = append(parts, format.Plural(p.KeysLackingCopies, "key")+" with fewer copies")
+			parts = append(parts, format.Plural(p.KeysLackingCopies, "key")+" with too few copies")
 		}
 		if p.KeysInOneGroup > 0 {
 			parts = append(parts, format.Plural(p.KeysInOneGroup, "key")+" in only one group")

@@ -163,9 +163,9 @@ func (v *statusView) attention() {
 	}
 	switch {
 	case omitted > 0 && v.wide:
-		fmt.Fprintf(&v.text, "\n%d more of these kinds.\n", omitted)
+		fmt.Fprintf(&v.text, "\n%d more items of these kinds.\n", omitted)
 	case omitted > 0:
-		fmt.Fprintf(&v.text, "\n%d more of these kinds: see --output wide.\n", omitted)
+		fmt.Fprintf(&v.text, "\n%d more items of these kinds: see --output wide.\n", omitted)
 	}
 }
 
@@ -176,7 +176,8 @@ func (v *statusView) epochs() {
 	}
 	fmt.Fprintf(&v.text, "\n%s\n", strings.Join(lines, "\n"))
 	if shown := len(v.Grid.Rows); shown < v.Grid.TotalRows {
-		v.command(fmt.Sprintf("The worst %d of %d rows. All pods: ", shown, v.Grid.TotalRows), "keysteward get pods")
+		v.command(fmt.Sprintf("Showing the worst %d of %d rows. All pods: ",
+			shown, v.Grid.TotalRows), "keysteward get pods")
 	}
 }
 

@@ -55,7 +55,7 @@ func tlsInitCommand() *cobra.Command {
 	c.addTo(cmd, pki.Lifetime)
 	f.StringSliceVar(&c.nodes, "nodes", nil, "nodes and their hosts: NAME=HOST[,HOST…],NAME=HOST… (required)")
 	f.StringSliceVar(&c.apiNames, "api-names", nil,
-		"further names of every node's API, such as localhost,127.0.0.1 or that of a load balancer")
+		"additional names for every node's API, such as localhost,127.0.0.1 or a load balancer's name")
 	f.StringSliceVar(&c.domains, "domains", nil,
 		"restrict the CAs to names in these domains and loopback (default: no restriction)")
 	f.StringSliceVar(&c.callers, "client", nil,
@@ -92,7 +92,8 @@ func (c *tlsFlags) init(cmd *cobra.Command) error {
 		return err
 	}
 	if !folder.Fresh && len(c.domains) > 0 {
-		return kit.Usagef("--domains: the CAs in %s already exist and do not change", c.out)
+		return kit.Usagef("--domains: the CAs in %s already exist, and their domains cannot be changed: omit the flag",
+			c.out)
 	}
 	w := cmd.OutOrStdout()
 	if folder.Fresh {

@@ -34,8 +34,8 @@ func createTokenCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create NAME --role ROLE",
 		Short: "Create an access token",
-		Long: `Create an access token. It is generated locally and printed once, on standard output, or
-with --out written to a new file that only you can read. The cluster receives only its
+		Long: `Create an access token. It is generated locally and printed once on standard output. --out
+writes it to a new file instead, which only you can read. The cluster receives only its
 SHA-256 hash.
 
 Roles: an admin may do everything, an operator may allocate and release keys, a viewer
@@ -44,12 +44,12 @@ may read, and an auditor may also read the audit records and list tokens. With -
 cluster, such as those for audit records. Pods in Kubernetes need no access token: they
 authenticate with their projected service-account token.
 
-Elsewhere a validator gets the role pod (--pod, --max-keys): it may request and release
-that pod's keys with the remote signer, sign with them, and nothing else.
+Outside Kubernetes, give a validator the role pod (--pod, --max-keys). It may only request
+and release that pod's keys for the remote signer, and sign with them.
 
-A user may get the kubeconfigs of one user of one logical cloud (--cloud, --user), and
-nothing else. Operators may create these tokens too. With --project instead of --cloud,
-the holder chooses: the first cloud that they request becomes the token's only one.
+The role user may only get the kubeconfigs of one user of one logical cloud (--cloud,
+--user). Operators may create these tokens too. With --project instead of --cloud, the token
+is bound to the first cloud that its holder requests.
 
 ` + kit.ExitHelp,
 		Example: `  keysteward tokens create ci --role operator --namespace staking --out ci.token
@@ -65,11 +65,11 @@ the holder chooses: the first cloud that they request becomes the token's only o
 	flags.StringSliceVarP(&f.namespaces, "namespace", "n", nil, "limit the token to these pod namespaces")
 	flags.StringSliceVar(&f.projects, "project", nil, "limit the token to these projects of logical clouds")
 	flags.StringSliceVar(&f.pools, "pool", nil, "limit the token to the keys of these pools (repeatable)")
-	flags.Var(&f.cloud, "cloud", "for the role user, which it implies: the logical cloud")
+	flags.Var(&f.cloud, "cloud", "limit the token to this logical cloud; implies --role user")
 	flags.StringVar(&f.user, "user", "", "with --cloud: user of the cloud (default: its first one)")
 	flags.StringVar(&f.pod, "pod", "",
-		"for the role pod, which it implies: NAMESPACE/NAME, or a NAME in --namespace or in default")
-	flags.IntVar(&f.maxKeys, "max-keys", 0, "with --pod: maximum keys that it may request (required)")
+		"limit the token to this pod: NAMESPACE/NAME, or NAME in --namespace or \"default\"; implies --role pod")
+	flags.IntVar(&f.maxKeys, "max-keys", 0, "with --pod: maximum number of keys that the pod may request (required)")
 	flags.StringVar(&f.expiresIn, "expires-in", "90d", "validity, such as 12h or 30d; 0: no expiry")
 	flags.StringVar(&f.out, "out", "", "write the token to this new file")
 	kit.Complete(cmd, "role", tokenRoles...)
@@ -218,7 +218,7 @@ func (f *tokensCreateFlags) limitToCloud(cmd *cobra.Command, grant *client.Token
 		grant.Projects = append(grant.Projects, project)
 	}
 	if grant.Role != wire.TokenRoleUser || len(grant.Projects) != 1 || len(grant.Namespaces) > 0 {
-		return kit.Usagef("--cloud needs the role user and PROJECT/CLOUD, without other projects or namespaces")
+		return kit.Usagef("--cloud needs a PROJECT/CLOUD and the role user, and allows no other projects or namespaces")
 	}
 	return kit.RejectEmptyLimits(cmd, "user")
 }

@@ -24,13 +24,13 @@ func (f *tokensExtendFlags) command(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "extend (TOKEN... | --all-pods)",
 		Short: "Postpone the expiry of access tokens",
-		Long: `Postpone the expiry of access tokens, by name or ID from keysteward status or keysteward
-tokens list, or with --all-pods for every token of the role pod. The secrets stay the
-same, so validators need neither a new file nor a restart.
+		Long: `Postpone the expiry of access tokens, by name or ID from keysteward status or
+keysteward tokens list. --all-pods selects every token with the role pod. The secrets stay
+the same, so validators need neither a new file nor a restart.
 
-An expired token becomes valid again: revoke it instead if others may know it. A token
-that is already valid for longer stays unchanged, and one that a restore has suspended
-stays suspended. If one ID is unknown, no token is changed.
+An expired token becomes valid again: revoke it instead if others may know it. A token with
+a later expiry is not changed, and a token that a restore has suspended stays suspended. If
+any ID is unknown, no token is changed.
 
 ` + kit.ExitHelp,
 		Example: `  keysteward tokens extend ci --expires-in 30d
@@ -43,8 +43,9 @@ stays suspended. If one ID is unknown, no token is changed.
 	flags := cmd.Flags()
 	flags.StringVar(&f.expiresIn, "expires-in", "90d", "validity from now, such as 12h or 30d; 0: no expiry")
 	flags.BoolVar(&f.allPods, "all-pods", false, "extend every token of the role pod that has not expired")
-	flags.StringVarP(&f.namespace, "namespace", "n", "", "with --all-pods: only the pods of this namespace")
-	flags.BoolVar(&f.includeExpired, "include-expired", false, "with --all-pods: also the expired tokens")
+	flags.StringVarP(&f.namespace, "namespace", "n", "",
+		"with --all-pods: extend only the tokens of pods in this namespace")
+	flags.BoolVar(&f.includeExpired, "include-expired", false, "with --all-pods: extend expired tokens too")
 	kit.WithoutVariable(cmd, "all-pods")
 	kit.WithoutVariable(cmd, "namespace")
 	kit.WithoutVariable(cmd, "include-expired")
@@ -89,7 +90,7 @@ func (f *tokensExtendFlags) run(ctx context.Context, cmd *cobra.Command, c *clie
 			g.Row(t.ID, t.Name, t.Role, namespacesOf(t), expiryText(t))
 		}
 		if slices.ContainsFunc(tokens, func(t wire.Token) bool { return !t.Expires.Equal(expires) }) {
-			g.Note("tokens that were already valid for longer are unchanged")
+			g.Note("tokens with a later expiry were not changed")
 		}
 	})
 }
@@ -108,7 +109,7 @@ func (f *tokensExtendFlags) tokensOfPods(ctx context.Context, c *client.Client) 
 	}
 	if len(ids) == 0 {
 		return nil, errors.New(
-			"no token of a pod matches: see keysteward tokens list; expired ones need --include-expired")
+			"no pod token matches: see keysteward tokens list, and add --include-expired for expired tokens")
 	}
 	return ids, nil
 }

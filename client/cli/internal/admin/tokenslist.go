@@ -24,7 +24,7 @@ func (l *tokensListFlags) command(a *kit.App) *cobra.Command {
 	cmd := l.ByNamespace(l.List(a, "list [TOKEN]", "List access tokens",
 		kit.OptionalArgument("token ID or name"), l.run))
 	l.ByState(cmd, []string{"active", "expired", "suspended"})
-	cmd.Flags().Var(&l.cloud, "cloud", "list only the tokens of this cloud's users, which operators may too")
+	cmd.Flags().Var(&l.cloud, "cloud", "list only the tokens of this cloud's users; allowed for operators too")
 	kit.WithoutVariable(cmd, "cloud")
 	return cmd
 }
@@ -52,7 +52,7 @@ func (l *tokensListFlags) run(ctx context.Context, cmd *cobra.Command, c *client
 			g.Row(t.ID, t.Name, t.Role, namespacesOf(t), projectsOf(t), expiryText(t),
 				t.Created.UTC().Format(time.RFC3339), t.CreatedBy, dateText(t.LastUsed), strings.Join(t.Pools, ","))
 		}
-		g.Note("%s, without those of the servers' --token-hashes", format.Plural(len(list), "token"))
+		g.Note("%s, not including those in the servers' --token-hashes", format.Plural(len(list), "token"))
 		if slices.ContainsFunc(list, func(t wire.Token) bool { return t.LastUsed.IsZero() }) {
 			g.Note("An unknown last use does not prove that a token is unused: " +
 				"the nodes forget uses when they all stop, and signing alone may not count.")
@@ -104,7 +104,7 @@ func limitsOf(t wire.Token) string {
 		return ", limited to " + projectsOf(t)
 	case t.Role == wire.TokenRoleUser:
 		return ", for ANY ONE cloud of project " + projectsOf(t) +
-			": the first that its holder requests (choose it yourself with --cloud)"
+			": the first cloud that its holder requests (use --cloud to choose it yourself)"
 	}
 	var text string
 	if len(t.Namespaces) > 0 {

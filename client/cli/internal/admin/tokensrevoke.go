@@ -29,7 +29,7 @@ token, but changes nothing and discloses no secret.
 		RunE: f.With(a, f.run),
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
-	cmd.Flags().Var(&f.cloud, "cloud", "logical cloud of a token with the role user; operators need it")
+	cmd.Flags().Var(&f.cloud, "cloud", "logical cloud of a token with the role user; required for operators")
 	kit.WithoutVariable(cmd, "cloud")
 	return cmd
 }

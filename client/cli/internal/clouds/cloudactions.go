@@ -30,19 +30,28 @@ type cloudActionFlags struct {
 func actionCommands(a *kit.App) []*cobra.Command {
 	return []*cobra.Command{
 		actionCommand(a, client.Instantiate, "Apply a logical cloud to its clusters",
-			`Apply a logical cloud to its clusters: namespace, quotas, permissions, and a certificate
-for its user in each. The user gets a new key. Repeating the command changes nothing; after
-a failure it tries again, like update.`),
+			`Apply a logical cloud to its clusters. Each cluster gets the namespace, quotas, permissions,
+and a certificate for the cloud's user. The user gets a new key. Repeating the command
+changes nothing, except that it retries after a failure, as update does.`),
 		actionCommand(a, client.Update, "Apply changes to the clusters",
-			`Apply the pending changes of a logical cloud to its clusters: see "keysteward clouds status".
-Keys and valid certificates do not change; denied or failed certificates are requested
-again. The cloud is removed from the cluster of a deleted reference, as by terminate: that
-DELETES its namespace there with all volumes, unless the cloud or --keep-namespace keeps it.`),
+			`Apply the pending changes of a logical cloud to its clusters: see "keysteward clouds
+status". Keys and valid certificates do not change; denied or failed certificates are
+requested again. If a cluster reference was deleted, the cloud is removed from that cluster.
+That DELETES its namespace there with all volumes, unless you give --keep-namespace or the
+cloud has keepNamespace.`),
 		actionCommand(a, client.Terminate, "Remove a logical cloud from its clusters",
-			`Remove a logical cloud from its clusters. Its key and certificates are deleted at once, then
-the applied objects. If Keysteward created the namespace, it is DELETED with all its workloads
-and volumes. To keep it, give --keep-namespace, or set keepNamespace in the cloud. The command
-names what it deletes, and does not ask: see that first with --dry-run.`),
+			`Remove a logical cloud from its clusters. Its key and certificates are deleted at once, and
+then the objects that were applied.
+
+Use this command when the cloud's users no longer need access.
+
+WARNING: if Keysteward created the namespace, it is DELETED with all its workloads and
+volumes. The command does not ask for confirmation.
+
+Steps:
+ 1. Run this command with --dry-run to see what it would delete.
+ 2. Run it without --dry-run. To keep the namespace, add --keep-namespace, or first set
+    keepNamespace in the cloud.`),
 		actionCommand(a, client.RotateKey, "Rotate the key of a logical cloud's user",
 			`Rotate the key of a logical cloud's user, and issue new certificates. The cloud must be
 instantiated. Kubeconfigs with the old key stop working as soon as the clusters have the
@@ -56,8 +65,8 @@ func actionCommand(a *kit.App, action client.CloudAction, short, long string) *c
 		Use: string(action) + " PROJECT CLOUD", Short: short,
 		Long: long + `
 
-With --wait the command waits for the result, up to --timeout (then ` + waitTimeout.String() + ` by default): exit
-code 1 after a failure, 3 after a timeout. Interrupting does not stop the operation.
+With --wait the command waits for the result, up to --timeout (` + waitTimeout.String() + ` by default). The exit
+code is 1 after a failure, and 3 after a timeout. Interrupting does not stop the operation.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward clouds " + string(action) + " shop web --wait",
@@ -156,7 +165,8 @@ func awaitCloud(
 	status, err := c.AwaitCloud(ctx, project, cloud, isSettled, p.show)
 	if _, pending := errors.AsType[*client.CloudPendingError](err); err != nil && !pending {
 		return status, fmt.Errorf(
-			"the %s of logical cloud %s/%s is stored, but its result was not read: %w; see keysteward clouds status",
+			"the %s of logical cloud %s/%s was accepted, but its result could not be read: "+
+				"%w; see keysteward clouds status",
 			action, project, cloud, err)
 	}
 	if err != nil {
@@ -251,7 +261,7 @@ const keepNamespaceFlag = "keep-namespace"
 // addKeepNamespace adds --keep-namespace. Every command that can delete a namespace has this flag.
 func addKeepNamespace(cmd *cobra.Command, keep *bool) {
 	cmd.Flags().BoolVar(keep, keepNamespaceFlag, false,
-		"keep the namespace with its content in the clusters that a cloud leaves")
+		"keep the namespace and its content in clusters from which a cloud is removed")
 }
 
 // showTermination implements terminate --dry-run.

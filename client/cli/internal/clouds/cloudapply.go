@@ -38,9 +38,9 @@ clouds get PROJECT CLOUD -o yaml" writes such a file:
       - {name: small, hard: {pods: 20, limits.memory: 8Gi}}
     defaultLimits: {memory: 256Mi}
 
-Users, permissions and quotas that a file does not name are removed. Leaving a cluster
-needs --prune. Without keepNamespace or --keep-namespace, it DELETES the namespace there with
-all its volumes, if Keysteward created it.
+Users, permissions and quotas that a file does not name are removed. Removing a cloud from a
+cluster needs --prune. Without keepNamespace or --keep-namespace, that DELETES the namespace
+there with all its volumes, if Keysteward created it.
 
 The files can also have pools of validator keys, as from "keysteward pools get NAME -o yaml".
 Settings that a file does not name are removed. Pools are never pruned.
@@ -83,7 +83,7 @@ func ApplyCommand(a *kit.App) *cobra.Command {
 	flags.StringArrayVarP(&f.files, "file", "f", nil,
 		"YAML or JSON file with clouds and pools, or a folder of them; -: standard input; repeat for more (required)")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "show the differences, have the servers check them, and change nothing")
-	flags.BoolVar(&f.options.Prune, "prune", false, "remove the clouds from clusters that they no longer name")
+	flags.BoolVar(&f.options.Prune, "prune", false, "remove the clouds from clusters that their files no longer name")
 	flags.BoolVar(&f.all, "all", false, "with --prune: terminate and delete all other clouds of the same projects")
 	flags.BoolVar(&f.wait, "wait", true, "wait until the clusters have the changes")
 	addKeepNamespace(cmd, &f.options.KeepNamespace)

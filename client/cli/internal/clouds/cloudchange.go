@@ -38,7 +38,8 @@ func (f *cloudChange) addTo(cmd *cobra.Command, planned bool) {
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if kit.OnCommandLine(cmd, keepNamespaceFlag) && !f.update {
-			return kit.Usagef("--keep-namespace needs --update; or give it to the later keysteward clouds update")
+			return kit.Usagef("--keep-namespace needs --update: " +
+				"add that flag, or give --keep-namespace to keysteward clouds update later")
 		}
 		return run(cmd, args)
 	}
@@ -72,7 +73,8 @@ func (f *cloudChange) finish(
 			_, err = awaitCloud(ctx, a, cmd, c, project, cloud, client.Update, quiet)
 		}
 	case err == nil:
-		printNotes(cmd, fmt.Sprintf("warning: %s/%s is %s: the change reaches no cluster until you instantiate it",
+		printNotes(cmd, fmt.Sprintf(
+			"warning: %s/%s is %s: the change is not applied to any cluster until you instantiate the cloud",
 			project, cloud, status.State))
 	}
 	if err != nil {

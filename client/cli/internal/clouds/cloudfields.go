@@ -30,22 +30,22 @@ func (f *cloudFields) addTo(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVarP(&f.namespace, "namespace", "n", "", "namespace in each cluster (required to create)")
 	flags.Var(repeatedText{&f.users}, "user",
-		"user name; repeat the flag to name all users, the default one first (required to create)")
+		"user name; repeat the flag for each user, the default user first (required to create)")
 	flags.StringArrayVar(&f.groups, "group", nil,
-		"Kubernetes group from the clusters' own authentication, such as OIDC; repeat the flag to name all groups")
+		"Kubernetes group from the clusters' own authentication, such as OIDC; repeat the flag for each group")
 	flags.StringSliceVar(&f.roles, "cluster-role", nil,
 		"existing ClusterRoles that all users and groups get in the namespace, such as view or edit")
 	flags.StringToStringVar(&f.labels, "label", nil,
 		"namespace labels, such as team=web; repeat the flag or separate them by commas")
 	flags.StringArrayVar(&f.annotations, "annotation", nil,
-		"namespace annotation, such as contact=web@example.org; repeat the flag to name all; '': none")
+		"namespace annotation, such as contact=web@example.org; repeat the flag for each; '': none")
 	flags.BoolVar(&f.keepNamespace, keepNamespaceFlag, false,
-		"keep the namespace with its content whenever the cloud leaves a cluster; =false: stop keeping it")
+		"keep the namespace and its content whenever the cloud is removed from a cluster; =false turns this off")
 	kit.WithoutVariable(cmd, keepNamespaceFlag)
 	flags.StringSliceVar(&f.requests, "default-requests", nil,
-		"requests of containers that state none, such as cpu=100m; '': none")
+		"default resource requests of containers, such as cpu=100m; '': none")
 	flags.StringSliceVar(&f.limits, "default-limits", nil,
-		"limits of containers that state none, such as cpu=500m,memory=512Mi; '': none")
+		"default resource limits of containers, such as cpu=500m,memory=512Mi; '': none")
 	flags.StringVar(&f.podSecurity, "pod-security", "",
 		"Pod Security Standard of the namespace: "+strings.Join(cloudfile.PodSecurityLevels, ", "))
 	flags.StringVar(&f.algorithm, "key-algorithm", cloudfile.KeyAlgorithms[0],
@@ -103,7 +103,8 @@ func (f *cloudFields) check(cmd *cobra.Command, isNew bool) (err error) {
 	for _, user := range f.users {
 		if strings.Contains(user, ",") {
 			printNotes(cmd,
-				"warning: "+kit.Quoted([]string{user})+" is the name of one user: repeat --user for several")
+				"warning: "+kit.Quoted([]string{user})+" is taken as one user's name: "+
+					"repeat --user to add several users")
 		}
 	}
 	return nil

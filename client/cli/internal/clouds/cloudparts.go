@@ -134,15 +134,17 @@ func (f *permissionFields) addTo(cmd *cobra.Command) {
 		"API groups, such as apps; "+coreGroup+" has pods and services")
 	flags.StringSliceVar(&f.resources, "resources", nil, "resources, such as pods,services,pods/log (required to add)")
 	flags.StringSliceVar(&f.verbs, "verbs", nil, "verbs, such as get,list,watch (required to add)")
-	flags.StringSliceVar(&f.names, "resource-names", nil, "names of the only objects that it applies to (default: all)")
-	flags.StringSliceVar(&f.users, "users", nil, "users of the cloud who get it (default: all users and groups)")
+	flags.StringSliceVar(&f.names, "resource-names", nil,
+		"limit the permission to objects with these names (default: all)")
+	flags.StringSliceVar(&f.users, "users", nil,
+		"users of the cloud who get the permission (default: all users and groups)")
 	flags.StringSliceVar(&f.userGroups, "groups", nil,
-		"groups of the cloud that get it (default: all users and groups)")
+		"groups of the cloud that get the permission (default: all users and groups)")
 }
 
 func (f *permissionFields) check(cmd *cobra.Command, isNew bool) error {
 	if f.clusterWide && f.namespace != "" {
-		return kit.Usagef("--namespace and --cluster-wide exclude each other")
+		return kit.Usagef("give either --namespace or --cluster-wide")
 	}
 	if isNew {
 		return cmp.Or(kit.RequireFlags(cmd, "resources", "verbs"),

@@ -85,17 +85,17 @@ func (f *registerFlags) command(a *kit.App, use, short string) *cobra.Command {
 	flags.StringVar(&f.userEndpoint, "user-endpoint", "",
 		"URL of the API server in users' kubeconfigs; empty: the registered one")
 	flags.BoolVar(&f.createAccount, "create-account", false,
-		"create a service account with the kubeconfig, and register that instead")
+		"use the kubeconfig to create a service account, and register that account instead")
 	flags.StringVar(&f.accountNamespace, "account-namespace", "",
-		"with --create-account: its namespace, created if missing (default: unchanged, at first "+
+		"with --create-account: namespace of the account, created if missing (default: unchanged, initially "+
 			kubeaccount.DefaultNamespace+")")
 	flags.BoolVar(&f.addressOnly, "address-only", false,
 		"send only the address and CA, for a provider with --via-rsync")
 	flags.StringVar(&f.csrStatus, "csr-status", "",
-		"source of the status of CSRs: watch, or monitor for EMCO's agent (default: unchanged, at first watch)")
+		"how to get the status of CSRs: watch, or monitor for EMCO's agent (default: unchanged, initially watch)")
 	flags.BoolVar(&f.noCheck, "no-check", false, "do not test the cluster")
 	flags.BoolVar(&f.moveClouds, "move-clouds", false,
-		"if the cluster was rebuilt, apply its logical clouds to the new one")
+		"if the cluster was rebuilt, apply its logical clouds to the new cluster")
 	kit.WithoutVariable(cmd, "move-clouds")
 	_ = cmd.MarkFlagFilename("kubeconfig")
 	return cmd
@@ -173,7 +173,7 @@ func (f *registerFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 	defer clear(text)
 	stored, err := send(ctx, metadata, text)
 	if err != nil && f.createAccount {
-		return fmt.Errorf("%w; the service account was created in Kubernetes and stays: repeat the command", err)
+		return fmt.Errorf("%w; the service account was already created in Kubernetes: repeat the command", err)
 	}
 	if err != nil {
 		return err
@@ -233,12 +233,12 @@ func (f *registerFlags) test(
 	case err != nil && f.moveClouds:
 		return fmt.Errorf("the cluster is stored, but its logical clouds may not have moved: %w; run %s", err, again)
 	case err != nil:
-		printNotes(cmd, fmt.Sprintf("warning: not tested: %v; run %s", err, again))
+		printNotes(cmd, fmt.Sprintf("warning: the cluster was not tested: %v; run %s", err, again))
 	case result.Usable:
 		f.note(cmd, checkReport(result)...)
 	default:
 		printNotes(cmd, append(checkReport(result),
-			"warning: logical clouds cannot use this cluster yet: fix that, then run "+again)...)
+			"warning: logical clouds cannot use this cluster yet: fix the problem, then run "+again)...)
 	}
 	return nil
 }
@@ -246,7 +246,7 @@ func (f *registerFlags) test(
 func (f *registerFlags) noteExpiry(cmd *cobra.Command, expiry time.Time, args []string) {
 	advice := " at " + kit.TimeText(expiry) +
 		"; replace it with keysteward clouds clusters update " + strings.Join(args, " ") +
-		" (that of --create-account does not expire)"
+		" (the credential from --create-account does not expire)"
 	switch {
 	case expiry.IsZero():
 	case time.Now().After(expiry):

@@ -28,17 +28,17 @@ func subjectCommands(a *kit.App) []*cobra.Command {
 		if at := grantIndex(s, name); at < 0 {
 			s.ClusterRoles = append(s.ClusterRoles, grant)
 		} else if old := grantText(s.ClusterRoles[at]); old != grantText(grant) {
-			return fmt.Errorf("already granted as %s: "+
-				"to change who has the role, delete it and add it again with all users and groups",
+			return fmt.Errorf("already granted as %s: to change who has the role, "+
+				"delete the grant and add it again with all users and groups",
 				old)
 		}
 		return nil
 	})
 	addRole.Example = "  keysteward clouds roles add shop web edit --users alice --update"
 	addRole.Flags().StringSliceVar(&grant.Users, "users", nil,
-		"users of the cloud who get it (default: all users and groups)")
+		"users of the cloud who get the permission (default: all users and groups)")
 	addRole.Flags().StringSliceVar(&grant.Groups, "groups", nil,
-		"groups of the cloud that get it (default: all users and groups)")
+		"groups of the cloud that get the permission (default: all users and groups)")
 	addRole.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		return kit.RejectEmptyLimits(cmd, "users", "groups")
 	}
@@ -96,11 +96,11 @@ func addUserCommand(a *kit.App) *cobra.Command {
 	cmd.Example = "  keysteward clouds users add shop web carol --email carol@example.org --update\n" +
 		"  keysteward clouds users add shop web developers --group team-web --update"
 	cmd.Flags().StringVar(&id.Email, "email", "",
-		"verified address of the person who signs in as this user; "+
+		"verified email address of the person who signs in as this user; "+
 			"an existing user loses its access tokens and its certificate")
-	cmd.Flags().StringVar(&id.Subject, "subject", "", "instead of --email: that person's subject at the OIDC provider")
+	cmd.Flags().StringVar(&id.Subject, "subject", "", "the person's subject at the OIDC provider, instead of --email")
 	cmd.Flags().StringVar(&id.Group, "group", "",
-		"instead of --email: the provider's group whose members sign in as this user")
+		"OIDC group whose members sign in as this user, instead of --email")
 	kit.WithoutVariable(cmd, "group")
 	kit.WithoutVariable(cmd, "email")
 	kit.WithoutVariable(cmd, "subject")
@@ -149,7 +149,8 @@ func deleteCloudUser(s *wire.LogicalCloudSpec, name string) error {
 	case at < 0:
 		return errNotInCloud
 	case len(users) == 1:
-		return errors.New("a cloud needs a user: add another one first, or delete the permissions and roles")
+		return errors.New(
+			"a cloud needs at least one user: add another user first, or delete the permissions and roles instead")
 	}
 	cloudfile.SetUsers(s, slices.Delete(users, at, at+1))
 	cloudfile.TrimGrants(s)

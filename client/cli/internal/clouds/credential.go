@@ -55,8 +55,8 @@ cluster is unreachable or shows an invalid certificate, the cached certificate i
 it expires. If the cluster rejects the request, the cached certificate is deleted.
 
 With --sso-context, the only credential is the session of "keysteward login --sso", and the
-cache lies beside it. If the session has ended, the command signs in again in a browser.
-It fails at once instead if its error output is no terminal, or if the last sign-in has
+cache is stored beside that session. If the session has ended, the command signs in again in
+a browser. It fails instead if standard error is not a terminal, or if the last sign-in has
 just failed or was canceled.
 
 ` + kit.ExitHelp,
@@ -72,11 +72,11 @@ just failed or was canceled.
 	flags.StringVar(&f.project, "project", "", "project of the logical cloud (required)")
 	flags.StringVar(&f.cloud, "cloud", "", "logical cloud (required)")
 	flags.StringVar(&f.reference, "ref", "", "cluster reference (required)")
-	flags.StringVar(&f.user, "user", "", "user of the cloud (default: that of the token, or the cloud's first one)")
+	flags.StringVar(&f.user, "user", "", "user of the cloud (default: the token's user, or the cloud's first user)")
 	flags.DurationVar(&f.cacheFor, "cache-for", cacheFor,
 		"how long to use a cached certificate without checking for a newer one; 0: no cache")
 	flags.StringVar(&f.ssoContext, "sso-context", "",
-		"context of keysteward login --sso whose session to use; it must have the same --server")
+		"use the session of this context from keysteward login --sso; it must have the same --server")
 	f.browser.AddTo(cmd)
 	kit.WithoutVariable(cmd, "user")
 	kit.WithoutVariable(cmd, "sso-context")
@@ -303,7 +303,7 @@ func (f *credentialFlags) runSignedIn(cmd *cobra.Command, a *kit.App) error {
 		return fmt.Errorf("%w: run %s", err, saved.LoginCommand())
 	}
 	signIn := func() (client.Token, error) { return f.browser.SignIn(cmd.Context(), cmd, a, &f.Connection) }
-	waiting := func() { printNotes(cmd, "waiting for the sign-in that another command has begun") }
+	waiting := func() { printNotes(cmd, "waiting for another command to finish signing in") }
 	if err := saved.Renew(cmd.Context(), f.Token, signIn, waiting); err != nil {
 		return err
 	}

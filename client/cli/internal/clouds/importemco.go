@@ -26,8 +26,8 @@ clouds with all their parts from EMCO. EMCO gets only GET requests. Objects that
 kept, and differences are shown as "EMCO -> here". Nothing is instantiated, and repeating the
 command changes nothing. Begin with --dry-run.
 
-In this command --server is EMCO. Keysteward is --to, KEYSTEWARD_SERVER or the context; its
-credentials are never sent to EMCO.
+In this command, --server is the address of EMCO. Keysteward's address comes from --to,
+KEYSTEWARD_SERVER or the context, and its credentials are never sent to EMCO.
 
 `
 
@@ -113,7 +113,7 @@ func (f *importEMCOFlags) source() (from emco.Source, err error) {
 		}
 	}
 	if len(f.Servers) != 1 {
-		return from, kit.Usagef("--server must be the one URL of EMCO; give Keysteward's with --to")
+		return from, kit.Usagef("--server must be a single URL, that of EMCO: give Keysteward's URL as --to")
 	}
 	parse := func(flag, text string) string {
 		address, parseErr := emco.ParseURL(cmp.Or(text, f.Servers[0]))

@@ -50,7 +50,7 @@ func (f *keyValuesFields) addTo(cmd *cobra.Command) {
 
 func (f *keyValuesFields) check(_ *cobra.Command, isNew bool) error {
 	if f.file != "" && len(f.set) > 0 {
-		return kit.Usagef("--file and --set exclude each other")
+		return kit.Usagef("give either --file or --set")
 	}
 	if isNew && f.file == "" && len(f.set) == 0 {
 		return kit.Usagef("--file or --set is required")

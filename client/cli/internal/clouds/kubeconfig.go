@@ -25,19 +25,20 @@ or the file of --out). An existing file with other content is replaced only with
 
 Contexts are named USER@REFERENCE/PROJECT/CLOUD, and USER@REFERENCE for short. --merge
 updates the address and credentials of an earlier merge for the same cluster and cloud, and
-keeps your own settings there, such as proxy-url. A short name that belongs to something
-else stays so, unless you give --force. The current context changes only with --set-current.
+keeps your own settings there, such as proxy-url. A short name that is already used for
+something else is replaced only with --force. The current context changes only with
+--set-current.
 
-The kubeconfig expires with its certificate. With --exec, kubectl runs "keysteward
-credential" to get a valid one from the current --server. Instead of a key the kubeconfig
-then contains a new SECRET access token with the role user, which can get this user's
-credential and nothing else.
+The kubeconfig expires with its certificate. With --exec, kubectl runs
+"keysteward credential" to get a valid one from the current --server. Instead of a key, the
+kubeconfig then contains a new SECRET access token with the role user, which can get this
+user's credential and nothing else.
 
 After "keysteward login --sso", the kubeconfig has no secret: kubectl uses your session.
-Without arguments you get all your clouds. --merge then adds only the full names. If there
-is no current context and your clouds are of one project, it sets one whose cluster is
-available. Without arguments it also removes the contexts that it wrote for clouds that
-you no longer have.
+Without arguments you get all your clouds. --merge then adds only the full names, and
+removes its earlier contexts of clouds to which you have lost access. If kubectl has no
+current context and all your clouds are in one project, --merge sets it to a context with an
+available cluster.
 
 `
 
@@ -83,7 +84,7 @@ func kubeconfigGetCommand(a *kit.App) *cobra.Command {
 	flags.BoolVar(&f.setCurrent, "set-current", false, "with --merge: set the current context")
 	flags.BoolVar(&f.force, "force", false, "replace an existing file or entries with the same name")
 	flags.BoolVar(&f.exec, "exec", false,
-		"create a kubeconfig without a key that gets the current certificate when used")
+		"create a kubeconfig that has no key, and fetches the current certificate when used")
 	flags.StringVar(&f.user, "user", "", "user of the cloud (default: its first one)")
 	flags.StringVar(&f.expiresIn, "expires-in", "365d",
 		"with --exec: validity of the access token, such as 30d; 0: no expiry")
@@ -120,7 +121,7 @@ func (f *kubeconfigFlags) check(args []string) error {
 	case f.context != "" && len(args) < 3:
 		return kit.Usagef("--kube-context needs a cluster REFERENCE")
 	case f.merge && f.force && len(args) == 0:
-		return kit.Usagef("--force with --merge needs a cloud: name the one whose entries you want to replace")
+		return kit.Usagef("--force with --merge needs a cloud: name the cloud whose entries you want to replace")
 	case f.user != "" && len(args) == 0:
 		return kit.Usagef("--user needs a cloud")
 	case f.out == "":
@@ -141,7 +142,7 @@ func (f *kubeconfigFlags) run(cmd *cobra.Command, a *kit.App, args []string) err
 			return f.getOwn(ctx, cmd, a, c, args)
 		}
 		if err := cloudArguments(cmd, args); err != nil {
-			return fmt.Errorf("%w; only after keysteward login --sso can you omit them", err)
+			return fmt.Errorf("%w; you can omit them only after keysteward login --sso", err)
 		}
 		o := f.options(args)
 		got, err := f.receive(ctx, cmd, a, c, o)

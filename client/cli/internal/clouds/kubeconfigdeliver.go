@@ -31,7 +31,7 @@ func (f *kubeconfigFlags) deliver(ctx context.Context, cmd *cobra.Command, a *ki
 		copies = append(copies, safe)
 		if expiry := tokenExpiry(safe); !expiry.IsZero() && !f.Quiet {
 			printNotes(cmd, "note: the kubeconfig has a token that expires at "+kit.TimeText(expiry)+
-				"; with --exec it is renewed, or for a user with an identity after keysteward login --sso")
+				"; to have it renewed, use --exec, or keysteward login --sso if the user has an identity")
 		}
 	}
 	if f.merge {
@@ -165,8 +165,8 @@ func (f *kubeconfigFlags) mergeInto(
 func (f *kubeconfigFlags) noteOtherNamespaces(cmd *cobra.Command, merged kubefile.Merged) {
 	for _, name := range merged.Contexts {
 		if namespace, differs := merged.OtherNamespaces[name]; differs && !f.Quiet {
-			printNotes(cmd, "context "+name+" keeps its namespace, but the cloud's is "+namespace+
-				"; to use that: kubectl config set-context NAME --namespace "+namespace)
+			printNotes(cmd, "context "+name+" keeps its namespace, but the cloud's namespace is "+namespace+
+				"; to switch to it: kubectl config set-context NAME --namespace "+namespace)
 		}
 	}
 }
@@ -197,7 +197,7 @@ func (f *kubeconfigFlags) printMerged(cmd *cobra.Command, paths []string, merged
 func warnOfTakenNames(cmd *cobra.Command, origin kubefile.Origin, names []string) {
 	for _, name := range names {
 		printNotes(cmd, fmt.Sprintf(
-			"warning: the name %s is taken and does not lead to this cloud: use kubectl --context %[1]s/%s/%s",
+			"warning: the name %s is taken by a context that is not for this cloud: use kubectl --context %[1]s/%s/%s",
 			name, origin.Project, origin.Cloud))
 	}
 }

@@ -182,7 +182,7 @@ func (f *kubeconfigFlags) removeStaleContexts(
 		printNotes(cmd, "context "+name+" removed: you no longer have this access")
 	}
 	if f.removed.Current {
-		printNotes(cmd, "note: kubectl's current context was among them")
+		printNotes(cmd, "note: kubectl's current context was removed")
 	}
 	return nil
 }

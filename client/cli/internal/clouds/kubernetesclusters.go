@@ -90,8 +90,9 @@ func checkClusterCommand(a *kit.App) *cobra.Command {
 			return printCheck(cmd, l, args, result, checkReport(result))
 		})
 	cmd.Long = `Test a Kubernetes cluster. The leader connects, checks its permissions, and logs in with a
-certificate of ten minutes. If that fails, it logs in with a service-account token, and users
-get tokens there. The exit code is 1 if logical clouds cannot use the cluster.
+certificate that is valid for ten minutes. If that fails, it logs in with a service-account
+token, and the cluster's users then get tokens instead of certificates. The exit code is 1
+if logical clouds cannot use the cluster.
 
 ` + kit.ExitHelp
 	return cmd

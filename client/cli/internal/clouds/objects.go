@@ -207,7 +207,7 @@ func (k objectKind[T]) create(ctx context.Context, in objectClient[T], object T)
 		return stored, "", refusal
 	}
 	if lines := document.Differences(stored, object); len(lines) > 0 {
-		return stored, "", fmt.Errorf("%w, with other values (%s): change it, or choose another name",
+		return stored, "", fmt.Errorf("%w, with different values (%s): change it, or choose another name",
 			refusal, strings.Join(lines, ", "))
 	}
 	return stored, "already exists, unchanged", nil
@@ -217,7 +217,7 @@ func (k objectKind[T]) updateCommand(a *kit.App, verb string, flags objectFlags[
 	l := &kit.Listing{}
 	description := &metadataFlags{}
 	change := &cloudChange{}
-	cmd := l.Command(a, k.use(verb), "Change the fields of "+withArticle(k.singular)+" that flags name", k.arguments(),
+	cmd := l.Command(a, k.use(verb), "Change the given fields of "+withArticle(k.singular), k.arguments(),
 		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			parents, name := k.splitArguments(args)
 			object, err := k.objects(c, parents).Get(ctx, name)

@@ -27,10 +27,10 @@ type rsyncFlags struct {
 func (f *rsyncFlags) addTo(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.connection.Address, "via-rsync", "",
-		"HOST:PORT of EMCO's rsync, to reach the clusters through it; replaces all rsync and etcd settings")
+		"HOST:PORT of EMCO's rsync, through which the clusters are reached; replaces all rsync and etcd settings")
 	flags.StringSliceVar(&f.connection.EtcdEndpoints, "etcd-endpoints", nil,
 		"HOST:PORT of the members of rsync's etcd, at most 9")
-	flags.StringVar(&f.connection.EtcdUser, "etcd-user", "", "user of etcd")
+	flags.StringVar(&f.connection.EtcdUser, "etcd-user", "", "user name for etcd")
 	flags.StringVar(&f.passwordFile, "etcd-password-file", "", "file with the password of --etcd-user")
 	f.rsyncTLS.addTo(cmd, "rsync")
 	f.etcdTLS.addTo(cmd, "etcd")

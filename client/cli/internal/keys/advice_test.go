@@ -40,5 +40,5 @@ func TestInitPromisesNoSearchWithoutAnExecutionClient(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, SearchNote, searchNoteFor(wire.SeedStatus{}))
 	note := searchNoteFor(wire.SeedStatus{DepositsUnseen: true})
-	require.Contains(t, note, "Only genesis validators")
+	require.Contains(t, note, "only the genesis validators")
 }

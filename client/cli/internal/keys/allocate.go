@@ -43,25 +43,26 @@ func AllocateCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "allocate --pod NAME --keys N --out DIR --layout LAYOUT",
 		Short: "Allocate validator keys to a pod and write keystores",
-		Long: `Allocate validator keys to a pod and write keystores (EIP-2335) in the layout that
-a validator client reads: all files or none. If too few keys are free, the cluster pays
-a deposit for each new one, and the command waits for them.
+		Long: `Allocate validator keys to a pod and write keystores (EIP-2335) in the layout that a
+validator client reads. Either all files are written or none. If too few keys are free, the
+cluster pays a deposit for each new one, and the command waits for them.
 
-It is made for init containers. Repeating it is safe: it continues an interrupted run,
-checks that the keys still belong to the pod, and writes only missing files.
+The command is designed for init containers. Repeating it is safe: it continues an
+interrupted run, checks that the keys still belong to the pod, and writes only missing
+files.
 
-If --token-file is a projected service-account token of Kubernetes, it also names the
-pod.
+If --token-file is a projected service-account token of Kubernetes, the token also
+identifies the pod.
 
---slashing-protection writes a file (EIP-3076) that keeps the validator from signing
-what an earlier holder of its keys, or this pod before it lost its database, may have
-signed. Import the file before the validator starts. With it, keys of an earlier UID of
-this pod are available as soon as there is proof that it can no longer sign; without it,
+--slashing-protection writes a file (EIP-3076) that covers everything that the keys may have
+signed before, in another pod or in this pod before it lost its database. Import the file
+before the validator starts. With this flag, the keys of this pod's earlier UID are
+available as soon as there is proof that the earlier pod can no longer sign. Without it,
 they first wait for the servers' --rest-after-proof, two epochs by default.
 
 With --kdf fast a validator client loads the keystores at once, instead of stretching the
-password for each file. They are as safe, because the command generates a password of 256
-random bits.
+password for each file. The keystores are just as safe, because the command generates a
+password of 256 random bits.
 
 With --remote-signer the keys stay in the cluster, and the command writes the
 configuration with which the validator client requests signatures at --signer-url. One pod
@@ -71,8 +72,9 @@ Without --pod-uid, a UID is generated and kept in DIR, so that a repeated comman
 as the same pod. A pod that already holds more than --keys gets all of its keys,
 unless it uses the remote signer and --shrink.
 
-The keys come from --pool, whose fee recipient and gas limit are written into the client's
-configuration. With keystores, give Teku, Prysm and Lodestar the file DIR/proposer.yaml.
+The keys come from --pool. The pool's fee recipient and gas limit are written into the
+client's configuration. With keystores, give Teku, Prysm and Lodestar the file
+DIR/proposer.yaml.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward allocate --pod validator-0 --keys 4 --out ./keys --layout lighthouse",
@@ -91,9 +93,9 @@ func (f *allocateFlags) addOwnFlags(cmd *cobra.Command) {
 	flags.StringVar(&f.podUID, "pod-uid", "",
 		"pod UID (default: from a projected token, or generated and kept in --out)")
 	flags.Int64Var(&f.keys, "keys", 0, "total number of keys for the pod")
-	kit.AddPodsPoolFlag(cmd, &f.pool, "pool of the keys (default: the pool default)")
+	kit.AddPodsPoolFlag(cmd, &f.pool, "pool from which to take the keys (default: the pool \"default\")")
 	flags.BoolVar(&f.shrink, "shrink", false,
-		"give back the pod's last keys if it holds more than --keys (needs --remote-signer)")
+		"release the pod's last keys if it holds more than --keys (needs --remote-signer)")
 	flags.StringVar(&f.out, "out", "", "output folder; created if missing")
 	flags.StringVar(&f.layout, "layout", "",
 		"validator client that reads the folder: "+strings.Join(LayoutNames(), ", "))
@@ -198,7 +200,8 @@ func (f *allocateFlags) checkPodAndLayout(cmd *cobra.Command) error {
 	}
 	if f.layout == "vouch" {
 		return kit.Usagef(
-			"--layout vouch: Vouch uses neither these keystores nor this remote signer, only Dirk: choose one of %s",
+			"--layout vouch: Vouch works only with Dirk, "+
+				"not with these keystores or this remote signer: choose one of %s",
 			strings.Join(LayoutNames(), ", "))
 	}
 	if _, err := keystore.ParseLayout(f.layout); err != nil {
@@ -380,10 +383,10 @@ func warnOfHigherSource(cmd *cobra.Command, file wire.SlashingProtection) {
 	if file.HighestJustifiedEpoch == 0 {
 		return
 	}
-	kit.Warn(cmd, fmt.Sprintf("a beacon node has called epoch %d justified, but the chain has "+
-		"justified only epoch %d. With the file of --slashing-protection, this pod cannot attest "+
-		"until the chain justifies epoch %[1]d. Voting without the file can get its keys slashed: "+
-		`see "Keys wait for the chain" in the runbook`, file.HighestJustifiedEpoch, file.JustifiedEpoch))
+	kit.Warn(cmd, fmt.Sprintf("a beacon node has reported epoch %d as justified, but the chain has justified only "+
+		"epoch %d. With the file of --slashing-protection, this pod cannot attest until the chain justifies epoch "+
+		"%[1]d. Voting without the file can get its keys slashed: see \"Keys wait for the chain\" in the runbook",
+		file.HighestJustifiedEpoch, file.JustifiedEpoch))
 }
 
 // write writes the keystores to a folder.
@@ -414,7 +417,8 @@ func (f *allocateFlags) writeProposer(cmd *cobra.Command, held wire.Allocation) 
 			flag = "--rcConfig"
 		}
 		fmt.Fprintf(cmd.OutOrStdout(),
-			"start %s with %s=%s, and without flags for fee recipient and gas limit, which would replace the pool's\n",
+			"start %s with %s=%s; do not set flags for the fee recipient or gas limit, "+
+				"because they would override the pool's\n",
 			f.layout, flag, file)
 	}
 	if err == nil && held.Pool != "" {

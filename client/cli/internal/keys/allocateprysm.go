@@ -30,9 +30,9 @@ const prysmDatabase = "validator-client-data"
 func preparePrysmData(out string) error {
 	dir := filepath.Join(out, keystore.PrysmData)
 	if _, err := os.Lstat(filepath.Join(dir, "validator.db")); err == nil {
-		return fmt.Errorf("%s has Prysm's complete database, and an import into "+
-			"it can disable keys: stop Prysm, move that folder away, repeat the command, and "+
-			"give Prysm --enable-minimal-slashing-protection for the import and for the start", dir)
+		return fmt.Errorf("%s has Prysm's complete slashing database, and an import into it can disable keys: "+
+			"stop Prysm, move that folder away, repeat the command, "+
+			"and give Prysm --enable-minimal-slashing-protection both for the import and when it starts", dir)
 	}
 	database := filepath.Join(dir, prysmDatabase)
 	if _, err := atomicfile.MakeFolder(database); err != nil {

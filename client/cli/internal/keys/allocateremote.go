@@ -72,8 +72,8 @@ func (f *allocateFlags) runRemote(cmd *cobra.Command, a *kit.App) error {
 			f.heldText(*held), f.out, f.layout)
 	}
 	if lacking > 0 {
-		m.Say(fmt.Sprintf("warning: Nimbus is running without %s, "+
-			"which no signer-proxy with --keymanager-url has added: restart Nimbus",
+		m.Say(fmt.Sprintf("warning: Nimbus is running without %s: "+
+			"restart Nimbus (only a signer-proxy with --keymanager-url can add keys while it runs)",
 			format.Plural(lacking, "new key")))
 	}
 	if f.layout == string(keystore.Lodestar) {

@@ -78,8 +78,8 @@ func (f *allocateFlags) warnOfLeftoverSettings(
 		fmt.Fprintf(w, "warning: cannot check the client's files for former settings of the pool: %v\n", err)
 	}
 	for _, kept := range list {
-		fmt.Fprintln(w, kit.OneLine(fmt.Sprintf("warning: pool %s has no %s, but the client's files have %s: "+
-			"unless you want that, remove %s, and restart the validator",
+		fmt.Fprintln(w, kit.OneLine(fmt.Sprintf("warning: pool %s has no %s, but the client's files still have %s: "+
+			"unless this is intended, remove %s, and restart the validator",
 			pool, kept.Field, strings.Join(kept.Values, ", "), kept.Place)))
 	}
 }
@@ -90,7 +90,7 @@ func (f *allocateFlags) heldText(a wire.Allocation) string {
 		held = kit.OneLine(held + ", pool " + a.Pool)
 	}
 	if int64(len(a.Keys)) > f.keys {
-		held += fmt.Sprintf(" (%d requested: a pod gets all keys that it holds)", f.keys)
+		held += fmt.Sprintf(" (%d requested, but a pod always gets all the keys that it holds)", f.keys)
 	}
 	return held
 }
@@ -117,7 +117,7 @@ func (f *allocateFlags) otherChanges(result keystore.Result, settingsWritten boo
 func (f *allocateFlags) report(w io.Writer, a wire.Allocation, result keystore.Result, settingsWritten bool) {
 	if f.importsIntoPrysm() {
 		fmt.Fprintf(w, "give Prysm --datadir=%s --enable-minimal-slashing-protection, "+
-			"for the import and for the start: otherwise it ignores the file or can disable keys\n",
+			"both for the import and when it starts: otherwise it ignores the file or can disable keys\n",
 			filepath.Join(f.out, keystore.PrysmData))
 	}
 	if result.Ended > 0 {

@@ -28,7 +28,7 @@ func checkKeysCommand() *cobra.Command {
 	f := &checkFlags{}
 	cmd := &cobra.Command{
 		Use:   "check PATH",
-		Short: "Open all keystores in a folder",
+		Short: "Check that all keystores in a folder can be opened",
 		Long: `Open all keystores (EIP-2335) in a folder, file or archive, and print the public keys.
 Keystores and passwords are found as by keysteward keys import. Nothing is written, and no
 server is needed. The command fails if there is no keystore, or if anything that looks

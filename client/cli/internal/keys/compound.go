@@ -33,15 +33,16 @@ func compoundCommand(a *kit.App) *cobra.Command {
 	f := &compoundFlags{}
 	cmd := &cobra.Command{
 		Use:   "compound (PUBLICKEY… | --pool NAME)",
-		Short: "Make validators compounding",
-		Long: `Make validators compounding. Their credentials change from 0x01 to 0x02 permanently
-(EIP-7251). Up to 2,048 ETH then earn rewards, and rewards are no longer withdrawn automatically.
+		Short: "Convert validators to compounding credentials",
+		Long: `Convert validators to compounding credentials, from 0x01 to 0x02 (EIP-7251). This cannot be
+undone. Up to 2,048 ETH then earn rewards, and rewards are no longer withdrawn
+automatically.
 
-Only a validator's withdrawal address can ask for this. If that is not the cluster's funding
+Only a validator's withdrawal address can request this. If that is not the cluster's funding
 account, the command prints the transaction for the owner's wallet instead, one per line.
 
-The contract's fee rises by 6% with each request beyond one per block. So many validators are
-sent a few at a time, and the command waits while the fee is above --max-request-fee-gwei.
+The contract's fee rises by 6% with each request beyond one per block. The command therefore
+sends a few requests at a time, and waits while the fee is above --max-request-fee-gwei.
 
 Repeating the command is safe, also after an interruption: it sends only what is missing. To
 try again after a transaction has failed, give a new --id.
@@ -52,10 +53,10 @@ try again after a transaction has failed, give a new --id.
 	}
 	cmd.RunE = func(cmd *cobra.Command, keys []string) error { return f.runCompound(cmd, a, keys) }
 	f.addTo(cmd)
-	kit.AddPoolFlag(cmd, &f.pool, "take the validators of this pool; with public keys, refuse those of other pools")
+	kit.AddPoolFlag(cmd, &f.pool, "select the validators of this pool; with public keys, reject keys of other pools")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what would happen to each validator, and send nothing")
 	cmd.Flags().Int64Var(&f.maxFeeGwei, flagMaxRequestFee, defaultMaxRequestFeeGwei,
-		"with several validators, wait while the contract's fee for a request is above this")
+		"with several validators: wait while the contract's fee per request is above this amount")
 	kit.WithoutVariable(cmd, "dry-run")
 	return takeKeys(a, cmd, severalKeys)
 }
@@ -194,9 +195,9 @@ func (r *compoundRun) printCalls() error {
 	p := calls[0].preview
 	covered := int(feeGrowth * math.Log(float64(max(1, offeredWei(p)))/float64(max(1, feeOf(p)))))
 	if len(calls) > covered {
-		kit.Warn(r.cmd, fmt.Sprintf("the printed value covers the fee of only about %s in a row, "+
-			"and later ones revert: send the others at one per block, or "+
-			"repeat the command when the chain shows the first", format.Plural(covered, "request")))
+		kit.Warn(r.cmd, fmt.Sprintf("the printed value covers the fee for only about %s in a row, and later ones "+
+			"revert: send the rest at one per block, or repeat the command once the first ones are on the chain",
+			format.Plural(covered, "request")))
 	}
 	return nil
 }

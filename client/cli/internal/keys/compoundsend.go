@@ -150,7 +150,7 @@ func offeredWei(p wire.StakePreview) int64 {
 
 func (r *compoundRun) pauseForFee(ctx context.Context) error {
 	state := fmt.Sprintf("the contract's fee is above --%s %d", flagMaxRequestFee, r.maxFeeGwei)
-	r.meter.Say("waiting: " + state + "; it falls by 6% with each block that has no request")
+	r.meter.Say("waiting: " + state + "; it falls by 6% with each block without a request")
 	if err := sleep.For(ctx, feePoll); err != nil {
 		return fmt.Errorf("%s: %w", state, err)
 	}

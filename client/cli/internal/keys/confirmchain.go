@@ -32,26 +32,33 @@ func confirmChainCommand(a *kit.App) *cobra.Command {
 	f := &confirmChainFlags{}
 	cmd := &cobra.Command{
 		Use:   "confirm-chain (PUBLICKEY… | --pool NAME | --all | --keystores)",
-		Short: "Let moved or restored keys attest on a chain that justifies nothing",
-		Long: `Confirm that the former signers of keys followed the chain of the servers' beacon nodes.
+		Short: "Let moved or restored keys attest while the chain is not justifying epochs",
+		Long: `Confirm that the former signers of keys followed the same chain as the servers' beacon
+nodes, so that the keys can attest again.
 
-After a move or a restore, the remote signer assumes that the former signer voted with the
-latest possible source epoch, and refuses attestations with a lower one. So the keys cannot
-attest while the chain justifies nothing. This command lowers the assumption to the epoch that
-the chain has justified. Use it when keysteward status reports source-not-justified.
+Use this command when keysteward status reports source-not-justified. After a move or a
+restore, the remote signer assumes that a key's former signer voted with the latest possible
+source epoch, and refuses attestations with a lower one. Until the chain justifies that
+epoch, the key cannot attest. This command lowers the assumed source to the epoch that the
+chain has justified.
 
-If a former signer voted on another chain, its key can be slashed. After a restore, the former
-signers include this cluster's own pods.
+WARNING: if a former signer voted on another chain, its key can be slashed. After a restore,
+the former signers include this cluster's own pods.
 
-It is refused while the beacon nodes disagree or their head is before a key's watermark, and if
-a key's history has a source above the justified epoch. It leaves out keys that are not in use,
-that a pod has as keystores, or whose former signer is not confirmed to be stopped.
+Steps:
+ 1. Find out which beacon nodes the former signers used. Check every key that you will
+    confirm: --pool and --all include keys that no pod has yet.
+ 2. Compare their last head with the chain of the servers' beacon nodes, and with a beacon
+    node of another client.
+ 3. If the chain is the same, run the command that keysteward status suggests. Otherwise
+    wait until the chain justifies the epoch that it names.
 
---keystores confirms the same for all pods that have or had keystores. The file of allocate
---slashing-protection has the highest epoch that a beacon node has ever called justified as its
-source. This lowers it to the epoch that the chain has justified now. Keys that are imported,
-adopted or restored, or that ran elsewhere, keep the higher source. Confirm for their former
-signers afterwards, with public keys or --pool; that also covers keys that pods hold.
+Use --keystores if the problem is reported for pods with keystores. It confirms the same for
+all pods that have or had keystores, with the same risk, and lowers the source in new files
+of allocate --slashing-protection.
+
+"Keys wait for the chain" in the runbook explains refusals, skipped keys, and the keys that
+need a second confirmation after --keystores.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward keys history confirm-chain --pool genesis",
@@ -90,8 +97,8 @@ func (f *confirmChainFlags) run(cmd *cobra.Command, a *kit.App, keys []string) e
 		return err
 	}
 	if result.HighestJustifiedEpoch > 0 {
-		kit.Warn(cmd, fmt.Sprintf("a beacon node has called epoch %d justified, but the chain has "+
-			"justified only epoch %d: a signer that followed that node has voted on another chain",
+		kit.Warn(cmd, fmt.Sprintf("a beacon node has reported epoch %d as justified, "+
+			"but the chain has justified only epoch %d: any signer that followed that node has voted on another chain",
 			result.HighestJustifiedEpoch, result.JustifiedEpoch))
 	}
 	if result.Lowered > 0 || (f.keystores && result.HighestJustifiedEpoch > 0) {
@@ -115,9 +122,9 @@ func (f *confirmChainFlags) reportKeystores(cmd *cobra.Command, result wire.Conf
 		f.Done(cmd, fields, "nothing to lower: no epoch above %d is recorded as justified", result.JustifiedEpoch)
 		return nil
 	}
-	f.Done(cmd, fields, "the source for new files of allocate --slashing-protection "+
-		"is lowered from epoch %d to %d; keys that are imported, adopted or restored, "+
-		"or that ran elsewhere, also need confirm-chain with public keys or --pool",
+	f.Done(cmd, fields, "the source for new files of allocate --slashing-protection is lowered from epoch %d to %d; "+
+		"for keys that were imported, adopted or restored, "+
+		"or that ran elsewhere, also run confirm-chain with public keys or --pool",
 		result.HighestJustifiedEpoch, result.JustifiedEpoch)
 	return nil
 }
@@ -128,7 +135,7 @@ func (f *confirmChainFlags) reportKeys(cmd *cobra.Command, result wire.Confirmed
 	}
 	if result.LeftOut > 0 {
 		kit.Warn(cmd, format.Plural(result.LeftOut, "key")+
-			" left out: not in use, in a pod as a keystore, or not confirmed to be stopped")
+			" left out: not in use, held by a pod as a keystore, or the former signer is not confirmed to be stopped")
 	}
 	if result.Lowered+result.Unaffected == 0 {
 		return errors.New("no key was confirmed")

@@ -18,7 +18,7 @@ func describeQuarantine(
 ) string {
 	waiting, err := stillQuarantined(ctx, c, confirmed)
 	if err != nil {
-		return "cannot read when the quarantine ends, see keysteward status: " + err.Error()
+		return "cannot determine when the quarantine ends (see keysteward status): " + err.Error()
 	}
 	result["quarantined"] = len(waiting)
 	if len(waiting) == 0 {

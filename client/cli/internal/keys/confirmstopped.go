@@ -38,26 +38,28 @@ func confirmStoppedCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "confirm-stopped (PUBLICKEY… | --all-imported | --all-adopted)",
 		Short: "Confirm that no other validator uses imported or adopted keys",
-		Long: `Confirm that no other validator uses imported or adopted keys. Adopted keys are derived
-from the seed, and their deposits were found on chain. Both are in quarantine until you
-run this command. A key that signs in two places is slashed: first stop the validators
-that used the keys permanently, and delete their keystores.
+		Long: `Confirm that no other validator uses imported or adopted keys, so that pods can get them.
 
-The confirmation is recorded. The keys stay in quarantine for the servers' --rest-after-proof,
-and the command says until when. An imported key also waits until its deposit is found on
-the chain, unless you give --without-deposit.
+Use this command after an import, or after the cluster has adopted keys: it adopts a key of
+its seed when it finds the key's deposit on the chain. Both kinds stay in quarantine until
+you confirm them. For the keys of a stopped pod, use keysteward release --confirm-stopped.
 
-If the servers have a beacon node, the keys also wait until the chain has shown two whole
-epochs without their activity. A key that signs meanwhile stays in quarantine, and
-keysteward status reports it: stop its validator, then repeat this command. Use
---without-chain-check on a test network whose blocks must come from these keys.
+WARNING: if another validator still uses a key, the key signs in two places and is slashed.
+If other teams share the mnemonic, --all-adopted includes their keys: name your own instead,
+such as seed:0-63.
 
-While a beacon node shows that genesis is still to come, the keys skip the wait and that
-check. --all-adopted then needs --without-chain-check, because it includes the keys of
-other teams that share the mnemonic: name your own instead, such as seed:0-63.
+Steps:
+ 1. Permanently stop the validators that used the keys, and delete their keystores.
+ 2. Run this command. --all-imported and --all-adopted select the keys that are in
+    quarantine at that moment. The confirmation is recorded.
+ 3. Wait for the end of the quarantine; the command prints the time. It lasts for the
+    servers' --rest-after-proof. With a beacon node, the chain must also show no activity of
+    the keys for two whole epochs.
+ 4. If keysteward status reports that a key still signs, stop its validator and repeat this
+    command.
 
---all-imported and --all-adopted include the keys in quarantine when the command starts.
-For the keys of a stopped pod use keysteward release --confirm-stopped.
+For keys without a deposit, test networks, and confirmations before genesis, see "Keys stay
+in quarantine" in the runbook.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward keys confirm-stopped --keys-file stopped.txt",
@@ -71,7 +73,7 @@ For the keys of a stopped pod use keysteward release --confirm-stopped.
 	cmd.Flags().BoolVar(&f.withoutDeposit, "without-deposit", false,
 		"allocate imported keys even if the chain has no deposit for them")
 	cmd.Flags().BoolVar(&f.withoutChainCheck, "without-chain-check", false,
-		"do not wait until the chain shows the keys to be inactive")
+		"do not wait until the chain shows that the keys are inactive; a key that still runs elsewhere is then slashed")
 	kit.WithoutVariable(cmd, "without-chain-check")
 	return takeKeys(a, cmd, severalKeys)
 }
@@ -106,7 +108,7 @@ func (f *confirmStoppedFlags) run(
 	lacksOwnPause := func(k wire.Key) bool { return k.Pause.Scope != "key" }
 	if paused := slices.DeleteFunc(slices.Clone(keys), lacksOwnPause); len(paused) > 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(),
-			"warning: this does not end the pause of %s, such as %s (%s): keysteward status says what does\n",
+			"warning: this does not end the pause of %s, such as %s (%s): see keysteward status for how to end it\n",
 			format.Plural(len(paused), "key"), paused[0].Pubkey, paused[0].Pause.Reason)
 	}
 	for _, key := range keys {
@@ -119,7 +121,7 @@ func (f *confirmStoppedFlags) run(
 	if len(waiting) > 0 && !f.withoutDeposit {
 		fmt.Fprintf(cmd.ErrOrStderr(),
 			"warning: no deposit found for %s, such as %s: "+
-				"not allocated until it is found, or you repeat this with --without-deposit\n",
+				"such keys are not allocated until a deposit is found, or you repeat this with --without-deposit\n",
 			format.Plural(len(waiting), "key"), waiting[0].Pubkey)
 	}
 	return nil
@@ -138,10 +140,10 @@ func (f *confirmStoppedFlags) checkGenesis(ctx context.Context, c *client.Client
 	}
 	genesis := overview.Chain.StartsAt
 	if f.allAdopted && !genesis.IsZero() {
-		return fmt.Errorf("genesis is at %s, so the chain cannot show yet "+
-			"which adopted keys other teams run, and a key that signs in two places is slashed: "+
-			"name your own keys as seed:A-B, such as seed:0-63; if all keys of the mnemonic "+
-			"are yours, repeat this with --without-chain-check", genesis.Format(time.RFC3339))
+		return fmt.Errorf("genesis is at %s, so the chain cannot show yet which adopted keys other teams run. "+
+			"A key that signs in two places is slashed: name your own keys as seed:A-B, such as seed:0-63. "+
+			"If all keys of the mnemonic are yours, repeat this with --without-chain-check",
+			genesis.Format(time.RFC3339))
 	}
 	// Servers up to version 0.8.0 do not report the genesis time. The field Named, which they would
 	// refuse, is therefore never sent to them.
@@ -187,7 +189,7 @@ func (f *confirmStoppedFlags) keys(ctx context.Context, c *client.Client, args [
 		case !key.Imported && !key.Returned && !hasFoundDeposit(key):
 			return nil, fmt.Errorf("key %s was neither imported nor adopted", pubkey)
 		case key.Holder.Pod != "":
-			return nil, fmt.Errorf("key %s is %s with pod %s: see keysteward release --confirm-stopped",
+			return nil, fmt.Errorf("key %s is %s and belongs to pod %s: see keysteward release --confirm-stopped",
 				pubkey, key.State, holder(key))
 		}
 		keys = append(keys, key)

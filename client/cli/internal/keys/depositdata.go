@@ -44,8 +44,8 @@ func DepositDataCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "deposit-data --mnemonic-file F --network NAME --count N (--withdrawal-address 0x… | --bls-withdrawal)",
 		Short: "Print deposit_data.json for a mnemonic, without a server",
-		Long: `Print deposit_data.json for keys of a mnemonic, without a server. The output is
-byte for byte that of the deposit command line tools. Every deposit is verified before
+		Long: `Print deposit_data.json for keys of a mnemonic, without a server. The output is identical,
+byte for byte, to that of the deposit command line tools. Every deposit is verified before
 anything is printed.
 
 Withdrawal credentials have no default, because wrong ones lose the stake.`,
@@ -270,7 +270,7 @@ type depositFiles struct {
 
 func (d *depositFiles) addPerFileFlag(cmd *cobra.Command) {
 	cmd.Flags().IntVar(&d.perFile, "keys-per-file", 0,
-		"maximum keys in a file, such as 25 for Lido's CSM; "+
+		"maximum keys per file, such as 25 for Lido's CSM; "+
 			"--out a.json then writes a-1.json, a-2.json and so on (default: one file)")
 	kit.WithoutVariable(cmd, "keys-per-file")
 }

@@ -48,7 +48,7 @@ func fetchOptional[T any](ctx context.Context, ask func(context.Context) (T, err
 func whyUnknown(err error) string {
 	switch {
 	case kit.IsUnknownRoute(err):
-		return "this needs servers from 0.10.0"
+		return "this needs servers of version 0.10.0 or later"
 	case errors.Is(err, context.DeadlineExceeded):
 		return "no server answered in time"
 	}

@@ -25,7 +25,7 @@ type eraseFlags struct {
 
 // notErased has the copies of a secret that an erasure cannot reach.
 var notErased = []string{
-	"older backups keep the encrypted secrets, and a new cluster that is restored from one has them again: " +
+	"older backups keep the encrypted secrets, and restoring one into a new cluster brings them back: " +
 		"take a new backup, then delete the older ones",
 	"old log entries and snapshots on the disks of running nodes keep the encrypted secrets for up to three weeks",
 	"stopped nodes, volume snapshots, and the folders before-recovery-* and damaged-snapshot-* in a data folder " +
@@ -34,16 +34,22 @@ var notErased = []string{
 	"a key that is derived from the cluster's mnemonic can be derived again, even if it was imported",
 }
 
-const eraseHelp = `Remove the secrets of imported keys from the cluster. This cannot be undone. Each key must be
-exported, or be retired with its stake withdrawn. Either all keys are erased or none, and the
-command can be repeated. It is refused while an exit of a key is awaited.
+const eraseHelp = `Erase the secrets of imported keys from the cluster. The public key, its signing history and
+its events are kept.
 
-A key counts as exported before its secret has left the cluster, so the export may have failed.
-Open each exported keystore with its password first, and confirm that with --keystores-opened.
-Without a keystore, the validator can neither attest nor sign an exit, and loses stake.
+Use this command when the cluster must no longer hold a secret. Each key must be exported,
+or be retired with its stake withdrawn. A key is refused while its exit is pending.
 
-The public key, its signing history and its events stay. An exported key can still return with
-keysteward keys import. After a restore over this cluster, the keys are still erased.
+WARNING: this cannot be undone, not even by a restore over this cluster. Without a keystore,
+the validator can neither attest nor sign an exit, and loses stake. A key counts as exported
+even if its export failed.
+
+Steps:
+ 1. Open each exported keystore with its password, as with keysteward keys check. With that
+    keystore, the key can still return through keysteward keys import.
+ 2. Run this command, with --keystores-opened for exported keys. It erases all keys or none,
+    and is safe to repeat.
+ 3. Take a new backup, then delete the older ones.
 
 The command cannot erase:
   - keys that are derived from the cluster's mnemonic;
@@ -56,7 +62,7 @@ func eraseCommand(a *kit.App) *cobra.Command {
 	f := &eraseFlags{}
 	cmd := &cobra.Command{
 		Use:     "erase PUBLICKEY…",
-		Short:   "Remove the secrets of imported keys that have left",
+		Short:   "Erase the secrets of imported keys that were exported or withdrawn",
 		Long:    eraseHelp + kit.ExitHelp,
 		Example: "  keysteward keys erase index:1234 --keystores-opened",
 		RunE:    f.With(a, f.run),
@@ -65,7 +71,7 @@ func eraseCommand(a *kit.App) *cobra.Command {
 	flags := cmd.Flags()
 	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	flags.BoolVar(&f.opened, "keystores-opened", false,
-		"confirm that the keystore of each key's latest export was opened with its password")
+		"confirm that you have opened each key's most recently exported keystore with its password")
 	return takeKeys(a, cmd, severalKeys)
 }
 
@@ -163,7 +169,7 @@ func (f *eraseFlags) checkConditions(
 	return nil
 }
 
-const cannotEraseYet = "the servers have an older version, which cannot erase keys: upgrade all members"
+const cannotEraseYet = "the servers are too old to erase keys: upgrade all members"
 
 func explainFailedErasure(err error) error {
 	p, answered := errors.AsType[*client.Problem](err)

@@ -40,9 +40,9 @@ func readExitPassword(file string) (keystore.Password, error) {
 	}
 	defer clear(raw)
 	if textfile.HasMark(raw) || bytes.ContainsFunc(raw, unicode.IsControl) {
-		return keystore.Password{}, kit.Usagef("--password-file %s has a line end, a byte-order "+
-			"mark or another control character, which Lido's ejector would take as part "+
-			"of the password: save only the password, in UTF-8, for example with printf %%s", file)
+		return keystore.Password{}, kit.Usagef("--password-file %s contains a newline, a byte-order mark or another "+
+			"control character, which Lido's ejector would take as part of the password: "+
+			"save only the password, in UTF-8, for example with printf %%s", file)
 	}
 	password, err := keystore.NewPassword(raw)
 	if err != nil {
@@ -67,7 +67,7 @@ func (f exitFolder) has(v wire.ExitPreview) (bool, error) {
 	var exit SignedExit
 	isExit := err == nil && json.Unmarshal(text, &exit) == nil && exit.Signature != ""
 	if err == nil && (!isExit || exit.Message.ValidatorIndex != v.ValidatorIndex) {
-		err = fmt.Errorf("it is no exit of validator %d", v.ValidatorIndex)
+		err = fmt.Errorf("it is not an exit of validator %d", v.ValidatorIndex)
 	}
 	if err != nil {
 		return false, fmt.Errorf("existing file %s: %w: move it away, or name another folder", f.file(v.Pubkey), err)

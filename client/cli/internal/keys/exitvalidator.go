@@ -38,28 +38,29 @@ func exitValidatorCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "exit (PUBLICKEY… | --pool NAME)",
 		Short: "Exit validators permanently and withdraw their stake",
-		Long: `Exit validators permanently and withdraw their stake (voluntary exit). This cannot be
-undone. The command shows balance, status and the earliest withdrawal, and asks for
-confirmation. The servers sign the exits and send them to their beacon nodes, again and again
-until the chain shows them. keysteward keys show has the state of an exit.
+		Long: `Exit validators permanently and withdraw their stake (voluntary exit).
 
-Keep the validators running until their keys are retired: until then they lose stake while
-they do not sign. A sync committee can need a validator for up to 512 epochs after its exit
-(55 hours on public networks).
+Use this command when validators are to stop validating for good. To run them with another
+signer, use keysteward keys export instead.
 
---print prints the signed exits instead, one JSON object per line, as the Beacon API accepts
-them. Whoever has a signed exit can submit it at any time. Without a beacon node on the
-servers this needs --validator-index. An exit is signed for every validator that has an
-index, however young; the column OBSTACLE says from when it is valid.
+WARNING: an exit cannot be undone. Anyone who has a signed exit from --print or --out can
+submit it at any time. A validator that you stop before its key is retired loses stake.
 
---out writes each signed exit to a file instead, as Lido's ejector reads them. Existing
-files are kept, so repeating the command adds only the missing ones.
+Steps:
+ 1. Run this command. It shows each validator's balance, status and earliest withdrawal, and
+    asks for confirmation.
+ 2. Follow the exit with keysteward keys show. The servers send it to their beacon nodes
+    until the chain shows it.
+ 3. Keep the validators running until their keys are retired. A sync committee can need a
+    validator for up to 512 epochs after its exit (55 hours on public networks).
 
---pool without public keys takes all of the pool's validators that do not exit yet, except
-exported keys, and adopted keys that an operator has retired. The command warns of each
-such adopted validator, also with --quiet. To exit it, name its key.
+--print and --out sign the exits without submitting them. --print prints one JSON object per
+line, as the Beacon API accepts it. --out writes one file per exit for Lido's ejector, and
+keeps existing files. Signed and submitted exits both count toward the servers'
+--max-exits-per-day.
 
-Signed and submitted exits both count toward the servers' --max-exits-per-day.
+For refusals, validators that --pool skips, and exits that are not valid yet, see "An exit
+was refused" in the runbook.
 
 ` + kit.ExitHelp,
 		Example: `  keysteward keys exit index:1234
@@ -74,12 +75,12 @@ Signed and submitted exits both count toward the servers' --max-exits-per-day.
 		"index of the validator on the beacon chain, for one key (needs --print or --out)")
 	flags.StringVar(&f.capellaVersion, "capella-fork-version", "",
 		"Capella fork version of a custom network (default: that of the servers' beacon node)")
-	kit.AddPoolFlag(cmd, &f.pool, "take the validators of this pool; with public keys, refuse those of other pools")
+	kit.AddPoolFlag(cmd, &f.pool, "select the validators of this pool; with public keys, reject keys of other pools")
 	flags.IntVar(&f.count, "count", 0,
-		"take only this many validators of --pool, lowest validator index first (needs --print or --out)")
+		"select only this many validators of --pool, lowest validator index first (needs --print or --out)")
 	flags.StringVar(&f.out, "out", "", "write the signed exits to this folder instead of submitting them")
 	flags.StringVar(&f.passwordFile, "password-file", "",
-		"file with a password, without a line end, that encrypts the files of --out (EIP-2335)")
+		"file with the password, without a trailing newline, that encrypts the files of --out (EIP-2335)")
 	for _, name := range []string{"count", "out", "password-file"} {
 		// These flags ignore their environment variables, which may have been set for other
 		// commands.
@@ -99,16 +100,16 @@ func (f *exitFlags) check(cmd *cobra.Command, keys []string) error {
 	case given("out") && (f.out == "" || f.print):
 		// Reject an empty --out, which an unset shell variable can cause. It would act like a
 		// missing --out, so the exits would be submitted instead of saved to files.
-		return kit.Usagef("--out needs the name of a folder, and no --print")
+		return kit.Usagef("--out needs the name of a folder, and cannot be used with --print")
 	case given("password-file") && (f.out == "" || f.passwordFile == ""):
-		return kit.Usagef("--password-file needs the name of a file, and --out")
+		return kit.Usagef("--password-file needs the name of a file, and works only with --out")
 	case given("count") && (f.count < 1 || len(keys) > 0):
 		return kit.Usagef("--count must be at least 1, and needs --pool without public keys")
 	case given("count") && !f.signsOnly():
 		return kit.Usagef(
 			"--count needs --print or --out: repeating the command would submit the exits of further validators")
 	case given("validator-index") && (!f.signsOnly() || len(keys) != 1):
-		return kit.Usagef("--validator-index needs --print or --out, and one public key")
+		return kit.Usagef("--validator-index works only with --print or --out, and with one public key")
 	case f.validatorIndex < 0:
 		return kit.Usagef("--validator-index %d is negative", f.validatorIndex)
 	}
@@ -214,7 +215,7 @@ func (r *exitRun) exitAll(all []wire.ExitPreview) error {
 	r.meter.Close()
 	if n := len(report.Undelivered); n > 0 {
 		kit.Warn(r.cmd,
-			fmt.Sprintf("%s submitted, which the cluster keeps sending until the chain shows it, "+
+			fmt.Sprintf("%s submitted; the cluster keeps sending each exit until the chain shows it, "+
 				"even after a pause or an export; %s",
 				format.Plural(n, "exit"), r.whyUndelivered))
 	}
@@ -301,9 +302,9 @@ func (r *exitRun) confirm(validators []wire.ExitPreview) error {
 		return fmt.Errorf("%d of %s cannot exit now: nothing was signed", obstacles, count)
 	}
 	if obstacles > 0 {
-		r.meter.Say(fmt.Sprintf("%d of %s cannot exit now: a signed "+
-			"exit is valid from the end of its obstacle, and does not expire (a new validator "+
-			"must be active for 256 epochs on public networks, about 27 hours)", obstacles, count))
+		r.meter.Say(fmt.Sprintf("%d of %s cannot exit now: a signed exit becomes valid once the obstacle has ended, "+
+			"and does not expire (a new validator must be active for 256 epochs on public networks, about 27 hours)",
+			obstacles, count))
 	}
 	warnOfValidators(r.cmd, kit.Each(validators, func(v wire.ExitPreview) []string { return v.Warnings }))
 	check := wire.KeyCheck{Operation: wire.KeyCheckOperationExit}
@@ -431,7 +432,8 @@ func (r *exitRun) recordedExit(
 	key, err := r.client.Key(ctx, pubkey)
 	switch {
 	case err == nil && key.Exit.State != "" && isRefusedExit(failure):
-		return wire.SignedExit{}, fmt.Errorf("%w; an earlier exit of this key is recorded, and still stands", failure)
+		return wire.SignedExit{}, fmt.Errorf("%w; an earlier exit of this key is recorded, and remains in effect",
+			failure)
 	case err == nil && key.Exit.State != "":
 		warning := "the exit is recorded, although its request failed: " + failure.Error()
 		return wire.SignedExit{Pubkey: key.Pubkey, ValidatorIndex: index, Submitted: true, Warning: warning}, nil

@@ -36,17 +36,17 @@ func exportCommand(a *kit.App) *cobra.Command {
 	f := &exportFlags{app: a}
 	cmd := &cobra.Command{
 		Use:   "export",
-		Short: "Print paid deposits, or those of offered keys, as deposit_data.json",
+		Short: "Print deposit_data.json for paid deposits or offered keys",
 		Long: `Print deposit_data.json, in the format of the deposit command line tools. Every signature
 is verified first. A line on stderr says which of two kinds the file is:
 
 --paid     the deposits that the cluster has submitted, ordered by public key. This is a
            record: do not pay it. Planned deposits are omitted, and so are signed ones that
            may not have been sent.
---offered  the deposit data of a pool's offered keys, which is to be paid, in the order in
-           which they were generated. That includes keys whose deposit is not final yet:
-           paying for such a key again only adds to its stake. Keys with other withdrawal
-           credentials than the pool has now are left out, with a warning.
+--offered  the deposit data to pay for a pool's offered keys, in the order in which they
+           were generated. That includes keys whose deposit is not final yet: paying for
+           such a key again only adds to its stake. A key is left out, with a warning, if
+           its withdrawal credentials differ from the pool's current ones.
 
 The default is --offered for a --pool whose payer is external, and otherwise --paid.
 
@@ -75,7 +75,7 @@ The default is --offered for a --pool whose payer is external, and otherwise --p
 
 func (f *exportFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
 	if f.offered && (f.paid || f.pool == "") {
-		return kit.Usagef("--offered needs --pool, and excludes --paid")
+		return kit.Usagef("--offered needs --pool, and cannot be used with --paid")
 	}
 	if err := f.checkFlags(cmd); err != nil {
 		return err
@@ -143,8 +143,8 @@ func warnOfLeftOut(cmd *cobra.Command, keys []wire.LeftOutOffer) {
 	if len(keys) == 0 {
 		return
 	}
-	kit.Warn(cmd, "left out: "+format.Plural(len(keys), "offered key")+" whose deposit would pay "+
-		"to other withdrawal credentials than the pool has now; generate new keys in their place")
+	kit.Warn(cmd, "left out: "+format.Plural(len(keys), "offered key")+" with withdrawal credentials that differ "+
+		"from the pool's current ones; generate new keys in their place")
 	for _, k := range keys[:min(len(keys), maxNamed)] {
 		fmt.Fprintln(cmd.ErrOrStderr(), kit.OneLine("  "+k.Pubkey+" has "+k.WithdrawalCredentials))
 	}

@@ -31,13 +31,14 @@ func exportHistoryCommand(a *kit.App) *cobra.Command {
 		Use:   "export [PUBLICKEY…] --out FILE",
 		Short: "Export slashing protection for another signer",
 		Long: `Export slashing protection for another signer, as a file in the interchange format of
-validator clients (EIP-3076). Without public keys it has all keys of the cluster.
+validator clients (EIP-3076). Without public keys, the file covers all keys of the cluster.
 
-If a pod had the keystore of a key, another validator used it, or it is retired or exported,
-the file forbids to sign until the end of the present epoch. Otherwise it is exact.
+The file blocks a key until the end of the current epoch if a pod had its keystore, another
+validator used it, or it is retired or exported. For all other keys, the history is exact.
 
-A key whose holder may still sign is refused, because the file would be outdated at once, and
-a key that signs in two places is slashed. Stop its validator and release its keys first.
+A key is refused if its holder may still sign, because the file would be outdated at once,
+and a key that signs in two places is slashed. Stop its validator and release its keys
+first.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward keys history export index:1234 --out slashing-protection.json",

@@ -27,20 +27,25 @@ type exportKeysFlags struct {
 }
 
 const exportKeysHelp = `Move keys out of the cluster: retire them here, and write their keystores (EIP-2335),
-passwords and slashing protection (EIP-3076) to a folder. Import the slashing protection
-into the new validator client before it starts.
+passwords and slashing protection (EIP-3076) to a folder.
 
-Keys must be free: release them first, and wait for the end of their quarantine. With
---force, keys of pods that use the remote signer leave at once. A pod that asks for keys
-again gets others, which can cost deposits. Keys of a pool with "keystores: false" are
-refused. Paused keys are exported, with a warning that names the pause.
+Use this command to run validators with another signer. To bring a key back, use
+keysteward keys import.
 
-Either all keys are exported or none. If the command is interrupted, repeat it with the same
-folder. Another folder needs --again: a key that signs in two places is slashed.
+WARNING: the validators lose stake until they run elsewhere, and a key that signs in two
+places is slashed. A cluster that is restored from an older backup may use the keys again. A
+pod that still asks for as many keys gets others, which can cost deposits.
 
-Make a backup afterwards: older ones do not know that the keys have left. To bring a key
-back, use keysteward keys import. The cluster keeps the secret of an imported key until you
-run keysteward keys erase.
+Steps:
+ 1. Stop and release the keys' pods, and wait for the end of the quarantine. With --force,
+    keys are taken at once from pods that use the remote signer.
+ 2. Run this command. It exports all keys or none. If it is interrupted, repeat it with the
+    same folder.
+ 3. Import the slashing protection into the new validator client before it starts.
+ 4. Take a new backup. The cluster keeps the secret of an imported key until you run
+    keysteward keys erase.
+
+For refusals, paused keys and a lost folder (--again), see "An export fails" in the runbook.
 
 `
 
@@ -116,7 +121,7 @@ func (f *exportKeysFlags) keystoreSettings(
 	}
 	for _, key := range existingKeys {
 		if !slices.Contains(keys, key) {
-			return settings, fmt.Errorf("%w: %s contains the other key %s: choose an empty folder",
+			return settings, fmt.Errorf("%w: %s contains another key, %s: choose an empty folder",
 				keystore.ErrOccupied, f.out, key)
 		}
 	}
@@ -163,7 +168,7 @@ func (f *exportKeysFlags) warn(cmd *cobra.Command, c *client.Client, keys []vali
 func warnOfPauses(cmd *cobra.Command, pauses []wire.Pause) {
 	for _, p := range pauses {
 		kit.Warn(cmd, "a pause cannot stop exported keys, "+
-			"so start no validator client before you know that its cause has ended; paused: "+
+			"so do not start a validator client until the cause of the pause has ended; paused: "+
 			pauseText(p))
 	}
 }

@@ -16,7 +16,7 @@ func printFunds(g *kit.Grid, f wire.Funds) {
 	g.Note("funding account %s: %s ETH (block %d, %s); gas price %s gwei",
 		f.Account, kit.InETH(f.BalanceWei), f.Block, f.At.Format(time.RFC3339),
 		kit.Decimal(f.GasPriceWei, format.GweiDigits))
-	g.Note("pending deposits need up to %s ETH, waiting ones (%d) up to %s ETH",
+	g.Note("pending deposits need up to %s ETH; waiting deposits (%d) need up to %s ETH",
 		kit.InETH(f.InFlightWei), f.Waiting, kit.InETH(f.WaitingWei))
 	if kit.InETH(f.MissingWei) != "0" {
 		g.Note("missing: %s ETH on account %s", kit.InETH(f.MissingWei), f.Account)
@@ -26,7 +26,7 @@ func printFunds(g *kit.Grid, f wire.Funds) {
 // printDepositLimits prints the limits on new deposits.
 func printDepositLimits(g *kit.Grid, p wire.Pace) {
 	if p.Off {
-		g.Note("deposits are disabled: requests get free keys only")
+		g.Note("deposits are disabled: pods get only free keys")
 	}
 	if p.MaxPerDay > 0 {
 		g.Note("deposits signed within 24 hours: %d of at most %d", p.SignedToday, p.MaxPerDay)

@@ -49,13 +49,13 @@ format of the deposit command line tools. Signatures, credentials and amounts ar
 first. No secret leaves the cluster, and it never pays for these keys: they are offered
 until their deposit is final. Keep every file: a restore needs them.
 
-FILE.batch names the batch until FILE is written, so repeating an interrupted command
+Until FILE is written, FILE.batch identifies the batch, so repeating an interrupted command
 continues with the same keys. An existing FILE is never replaced.
 
 After a restore, or with a used seed, the cluster may not know all files that were written.
-It would offer their keys a second time, perhaps to another owner. So it first needs your
-confirmation that it knows all files of all pools: --earlier with the remaining files of
-this pool, or --no-earlier-files. For those of other pools, see keysteward keys register.
+It would offer their keys a second time, perhaps to another owner. So you must first confirm
+that it knows all files of all pools: give this pool's remaining files with --earlier, or
+give --no-earlier-files. Register the files of other pools with keysteward keys register.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward keys generate --pool lido --count 100 --out lido.json --keys-per-file 25",
@@ -150,7 +150,8 @@ func (f *generateFlags) storeBatch(wanted batch) (_ batch, fresh bool, _ error) 
 		if stored.AmountGwei != 0 {
 			flags += " --amount-eth " + gweiAsETH(stored.AmountGwei)
 		}
-		err = fmt.Errorf("it belongs to an interrupted command with %s: repeat that one, or name another file", flags)
+		err = fmt.Errorf("it belongs to an interrupted command with %s: repeat that command, or name another file",
+			flags)
 	}
 	if err != nil {
 		return stored, false, fmt.Errorf("read %s: %w", name, err)
@@ -197,11 +198,12 @@ func (f *generateFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 	}
 	if err := f.write(cmd, content); err != nil {
 		return fmt.Errorf(
-			"the keys are offered, but their deposit data is incomplete: %w; repeating the command takes the same keys",
+			"the keys are offered, but their deposit data is incomplete: %w; repeating the command uses the same keys",
 			err)
 	}
 	if err := os.Remove(f.batchFile()); err != nil {
-		return fmt.Errorf("%s is complete: %w: delete that file, or the next batch with this name has the same keys",
+		return fmt.Errorf("%s is complete, but its batch file remains: %w: "+
+			"delete the batch file, or the next batch with this name gets the same keys",
 			f.out, err)
 	}
 	m.Close()

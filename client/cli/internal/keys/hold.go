@@ -36,11 +36,11 @@ func HoldCommand(a *kit.App) *cobra.Command {
 native sidecar of the validator (an init container with restartPolicy: Always) that
 shares the pod's processes (shareProcessNamespace: true) and runs as the same user.
 
-After half of a lease without renewal, or as soon as the cluster reports that the keys no
-longer belong to this pod, the command kills all other processes of the pod, repeatedly:
-the cluster takes an expired lease as proof that the pod can no longer sign. --memory
-keeps the deadline when the sidecar restarts; it must be on a memory-backed volume that
-only this pod uses.
+The command kills all other processes of the pod, repeatedly, after half of a lease without
+renewal, or as soon as the cluster reports that the keys no longer belong to this pod. This
+is necessary because the cluster takes an expired lease as proof that the pod can no longer
+sign. --memory keeps the deadline when the sidecar restarts; it must be on a memory-backed
+volume that only this pod uses.
 
 If the servers run without leases (--lease-duration), nothing is renewed or killed.
 
@@ -183,7 +183,9 @@ func serveHealth(ctx context.Context, l net.Listener, k *lease.Keeper) error {
 		}
 		fmt.Fprintln(w)
 	})
-	mux.HandleFunc("GET /alive", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "the sidecar runs") })
+	mux.HandleFunc("GET /alive", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintln(w, "the sidecar is running")
+	})
 	server := &http.Server{
 		Handler:           mux,
 		ReadHeaderTimeout: 5 * time.Second,

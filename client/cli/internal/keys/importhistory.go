@@ -34,14 +34,14 @@ func importHistoryCommand(a *kit.App) *cobra.Command {
 		Long: `Import slashing protection that another signer exported in the interchange format of
 validator clients (EIP-3076), complete or minimal. Stop that signer permanently before you
 export its file: what it signs later is not in the file. The answer of the keymanager API to
-DELETE /eth/v1/keystores is read too.
+DELETE /eth/v1/keystores is accepted too.
 
 The cluster keeps the highest slot and epochs of each key, so the command can be repeated, and
 older files do not lower the protection. The remote signer refuses everything up to them.
 
 Keys that the cluster does not have are left out and reported; import their keystores first.
-Rejected are:
-  - the whole file, if it is for another network than the servers';
+The cluster rejects:
+  - the whole file, if it is not for the servers' network;
   - keys that sign through the remote signer now;
   - keys with slots or epochs beyond the next epoch, by the leader's clock or by this
     machine's: they could not sign until then.
@@ -80,7 +80,7 @@ const resultEmpty wire.HistoryResult = "empty"
 func markEmpty(result *wire.ImportedHistory, entry signinghistory.Key) {
 	if result.Result == wire.HistoryResultImported && entry.IsEmpty() {
 		result.Result = resultEmpty
-		result.Reason = "the file has no signature of this key, so it protects nothing"
+		result.Reason = "the file has no signature for this key, so it does not protect the key"
 	}
 }
 

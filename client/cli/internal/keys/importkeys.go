@@ -22,22 +22,23 @@ type importFlags struct {
 	dryRun       bool
 }
 
-const importHelp = `Import keys of existing validators. PATH is the folder of a validator client or signer,
-a single file, or a zip or tar archive. Keystores (EIP-2335) are recognized by their
-content, and decrypted with --password-file or with the passwords where Lighthouse, Teku,
-Prysm, Nimbus, Lodestar, Web3Signer, StakeWise and Rocket Pool keep them. The keys are sent
-to the cluster encrypted for its leader. No deposit is made.
+const importHelp = `Import keys of existing validators. PATH is the folder of a validator client or signer, a
+single file, or a zip or tar archive. Keystores (EIP-2335) are recognized by their content,
+and decrypted with --password-file or with the password files of Lighthouse, Teku, Prysm,
+Nimbus, Lodestar, Web3Signer, StakeWise and Rocket Pool. The keys are sent to the cluster
+encrypted for its leader. No deposit is made.
 
 Each file is listed with its result. The command fails if there is no key, or if anything
 that looks like a key is left out. Keys that the cluster already has do not change, so the
-command can be interrupted and repeated. Exported keys and retired imported keys are taken
-back into their former pool, unless --pool names another.
+command can be interrupted and repeated. Exported keys and retired imported keys return to
+their former pool, unless --pool names another.
 
 Slashing protection in the interchange format of validator clients (EIP-3076) is imported
 with the keys. It is read from --slashing-protection, or else from all such files in the
-given folder or archive. Export it after you stopped the old validators. The report names
-the validators that signed in its last 256 epochs, but are neither in the import nor in the
-cluster. They do not change the exit code: find their keys before you clear the old machine.
+given folder or archive. Export it after you have stopped the old validators. The report
+names validators that signed in the file's last 256 epochs, but are neither in the import
+nor in the cluster. They do not affect the exit code, but find their keys before you clear
+the old machine.
 
 Imported keys are in quarantine: their old validators may still sign, and a key that signs
 in two places is slashed. Stop those validators permanently, delete their keystores, and
@@ -66,7 +67,8 @@ func importCommand(a *kit.App) *cobra.Command {
 		"slashing protection file of the old validators (default: those in the folder)")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "decrypt and compare without importing")
 	kit.AddPoolFlag(cmd, &f.pool,
-		"pool that gets the keys (default: its former pool for a key that returns, else the pool default)")
+		"pool that gets the keys (default: the pool \"default\"; "+
+			"a key that was in the cluster before returns to its former pool)")
 	_ = cmd.MarkFlagFilename("password-file")
 	_ = cmd.MarkFlagFilename("slashing-protection")
 	return cmd
@@ -120,13 +122,12 @@ func (f *importFlags) run(cmd *cobra.Command, a *kit.App, path string) (err erro
 		r.warnOfImported(ctx, cmd)
 	}
 	if err == nil && report.Counts[string(wire.ImportResultImported)] > 0 && r.clusterPays(ctx) {
-		fmt.Fprintln(cmd.ErrOrStderr(), "warning: until you confirm the imported keys, the "+
-			"cluster pays deposits for new ones if pods or --spare-keys need more than are free: "+
-			"confirm them before you start pods")
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning: confirm the imported keys before you start pods: "+
+			"until then, the cluster pays deposits for new keys if pods or --spare-keys need more than are free")
 	}
 	if n := r.inOtherPools(f.pool); n > 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(),
-			"warning: the cluster already had %s in another pool than %s: see keysteward keys move\n",
+			"warning: the cluster already had %s in a pool other than %s: see keysteward keys move\n",
 			format.Plural(n, "key"), f.pool)
 	}
 	return errors.Join(printErr, err, r.historyFailure(), r.refusal(path))

@@ -106,5 +106,5 @@ func (r ImportReport) warnOfKeysElsewhere(g *kit.Grid) {
 		g.Note("and %d more: --output json lists all", more)
 	}
 	g.Note("do NOT clear the old machine before you have found these keys, in another folder or a secrets manager")
-	g.Note("do NOT import those that run elsewhere, or that you have exported or retired")
+	g.Note("do NOT import keys that run elsewhere, or that you have exported or retired")
 }

@@ -122,8 +122,8 @@ func (r ImportReport) warnings(g *kit.Grid) {
 	warn(func(row importRow) bool { return row.NoHistory },
 		"without slashing protection: if they ever signed, export it from the stopped validator and repeat the command")
 	warn(func(row importRow) bool { return row.NoDeposit },
-		"without a deposit on the cluster's chain: not allocated until one is final, "+
-			"or after keysteward keys confirm-stopped --without-deposit")
+		"without a deposit on the cluster's chain: not allocated until a deposit is final, "+
+			"or until you run keysteward keys confirm-stopped --without-deposit")
 	warn(func(row importRow) bool { return row.Disabled },
 		"disabled in the old client: check that they do not run elsewhere, or they are slashed")
 	failed := warn(func(row importRow) bool { return row.HistoryFailed },

@@ -167,7 +167,7 @@ func (r *importRun) checkFormerPool(ctx context.Context, keys []batchKey) (bool,
 	}
 	for _, key := range keys {
 		r.rows[key.row].Result = ResultRefused
-		r.rows[key.row].remark("that pool does not exist: name a pool with --pool")
+		r.rows[key.row].remark("its former pool does not exist: name a pool with --pool")
 	}
 	return false, nil
 }
@@ -261,7 +261,7 @@ func (r *importRun) explainKnown(ctx context.Context, public validator.PublicKey
 		// The key is in the cluster either way, and its slashing protection must follow.
 	case key.State == wire.KeyStateRetired:
 		row.Result = resultRetired
-		row.remark("it can return once all nodes are upgraded and no deposit for it is pending")
+		row.remark("it can be imported again once all nodes are upgraded and no deposit for it is pending")
 	case key.Imported && key.State == wire.KeyStateResting:
 		row.Result = string(wire.ImportResultImported)
 	}

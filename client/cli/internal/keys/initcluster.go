@@ -47,11 +47,11 @@ paper and keep it safe.
 Repeating the command with the same mnemonic changes nothing. A cluster with a different
 seed rejects it.
 
-For a mnemonic that was used before, existing deposits are searched first: keys that have
-one go into quarantine and get no second deposit. Only one cluster at a time may use a
-mnemonic: first stop the old cluster permanently, with no deposit pending. Except on
+For a mnemonic that was used before, the cluster first searches for existing deposits. Keys
+that have one go into quarantine and get no second deposit. Only one cluster at a time may
+use a mnemonic: first stop the old cluster permanently, with no deposit pending. Except on
 mainnet, genesis validators are found only if the servers have --beacon-api. All other
-validators are found only if they have --execution-rpc.
+validators are found only if the servers have --execution-rpc.
 
 ` + kit.ExitHelp,
 		Example: `  keysteward init
@@ -63,24 +63,24 @@ validators are found only if they have --execution-rpc.
 	f.addTo(cmd, "file with the mnemonic (default: a new one is generated)")
 	cmd.Flags().StringVar(&f.out, "mnemonic-out", "",
 		"write the generated mnemonic to this new file (mode 0600) instead of showing it")
-	cmd.Flags().BoolVar(&f.yes, "yes", false, "do not ask for words of the generated mnemonic")
+	cmd.Flags().BoolVar(&f.yes, "yes", false, "do not ask you to repeat words of the generated mnemonic")
 	_ = cmd.MarkFlagFilename("mnemonic-out")
 	return cmd
 }
 
 // SearchNote is printed if the user supplied an existing mnemonic.
-const SearchNote = `Existing deposits of this mnemonic are searched first, from index 0 and from round
-numbers up to 1,000,000; no key is generated before that. If your keys begin elsewhere,
-start the servers with --seed-start-indexes. Keys with a deposit go into quarantine,
-because a validator may be using them, and get no second deposit: see keysteward keys
-list --state resting, and keysteward keys confirm-stopped
+const SearchNote = `Before it generates any key, the cluster searches for existing deposits of this mnemonic,
+from index 0 and from round numbers up to 1,000,000. If your keys begin elsewhere, start the
+servers with --seed-start-indexes. Keys with a deposit go into quarantine, because a
+validator may be using them, and get no second deposit: see keysteward keys list --state
+resting, and keysteward keys confirm-stopped
 `
 
 // genesisSearchNote replaces SearchNote if the servers have no execution client.
-const genesisSearchNote = `Only genesis validators of this mnemonic can be found, with a beacon node and except on
-mainnet. They are searched from index 0, from round numbers up to 1,000,000 and from the
-servers' --seed-start-indexes, and go into quarantine: see keysteward keys list --state
-resting, and keysteward keys confirm-stopped
+const genesisSearchNote = `The cluster can find only the genesis validators of this mnemonic. That needs a beacon node,
+and does not work on mainnet. It searches from index 0, from round numbers up to 1,000,000
+and from the servers' --seed-start-indexes. The keys that it finds go into quarantine: see
+keysteward keys list --state resting, and keysteward keys confirm-stopped
 `
 
 func searchNoteFor(status wire.SeedStatus) string {
@@ -104,7 +104,8 @@ which also works with --deposits off
 
 func (f *initFlags) run(cmd *cobra.Command, a *kit.App) error {
 	if f.file != "" && f.out != "" {
-		return kit.Usagef("--mnemonic-out is for a generated mnemonic: omit it, or --mnemonic-file")
+		return kit.Usagef(
+			"--mnemonic-out is only for a generated mnemonic: omit either --mnemonic-out or --mnemonic-file")
 	}
 	if f.file == "" && f.out == "" && !a.Terminal(cmd.ErrOrStderr()) {
 		return kit.Usagef("cannot show a generated mnemonic without a terminal: use --mnemonic-out or --mnemonic-file")
@@ -225,7 +226,7 @@ func (f *initFlags) repeatHint(err error) error {
 
 func (f *initFlags) compare(cmd *cobra.Command, status wire.SeedStatus, fingerprint string) error {
 	if f.legacyFingerprint != "" && strings.EqualFold(status.Fingerprint, f.legacyFingerprint) {
-		return fmt.Errorf("the cluster has a different seed: its mnemonic is the same, "+
+		return fmt.Errorf("the cluster has a different seed: the mnemonic is the same, "+
 			"but an earlier version used every byte of %s as the passphrase: repeat with --%s",
 			f.passphraseFile, exactFlag)
 	}

@@ -230,9 +230,9 @@ func (l *keyLookup) resolveValidatorIndex(ctx context.Context, text string) (str
 	}
 	positions := l.byIndex[number]
 	if len(positions) == 0 {
-		return "", fmt.Errorf("%w %s: if you mean the index in the seed, which keysteward keys "+
-			"list shows as INDEX, write %s%[2]s; otherwise give the whole public key: the "+
-			"servers know validator indexes only with --beacon-api", errNoIndex, number, seedPrefix)
+		return "", fmt.Errorf("%w %s: if you mean the index in the seed (INDEX in keysteward keys list), write "+
+			"%s%[2]s. Otherwise give the whole public key: the servers know validator indexes only with --beacon-api",
+			errNoIndex, number, seedPrefix)
 	}
 	if len(positions) > 1 {
 		return "", fmt.Errorf("%d keys have the validator index %s: give the whole public key", len(positions), number)

@@ -46,7 +46,8 @@ func printKeyHistory(
 	// A caller who gets no ordinal may not read the history. The request would be refused, and
 	// would count as an attempt to gain access.
 	if key.Ordinal == 0 {
-		g.Note("Events are shown only to admins and auditors without limits, by servers from 0.8.0.")
+		g.Note(
+			"Events are shown only to admins and auditors without limits, and need servers of version 0.8.0 or later.")
 		return
 	}
 	// The search can be slow, so only --timeout limits it. The rest of the description has been

@@ -56,10 +56,10 @@ var (
 )
 
 var errMisspelledRange = errors.New(
-	"this resembles a range, but only indexes of the seed have ranges: write seed:64-127, without spaces")
+	"this looks like a range, but only seed indexes can be ranges: write seed:64-127, without spaces")
 
-var errNumberAfterSeedIndex = errors.New("a number after one index of the seed is ambiguous: " +
-	"write a range as seed:64-127, another index of the seed as seed:127, and a validator index as index:127")
+var errNumberAfterSeedIndex = errors.New("a number after a seed index is ambiguous: " +
+	"write a range as seed:64-127, another seed index as seed:127, and a validator index as index:127")
 
 // keyName is a public key, its abbreviation, a validator index or a range of derivation indexes, in
 // lower case. Errors show its position but not its text, because the text could be a secret that
@@ -285,8 +285,8 @@ func checkGroupedNumbers(text string) error {
 			continue
 		}
 		if m := groupedNumber.FindStringSubmatch(field); m != nil {
-			return &nameError{error: fmt.Errorf("%s can be one validator index or several: "+
-				"write an index with digits only, and put spaces between several", m[1])}
+			return &nameError{error: fmt.Errorf("%s could be one validator index or several: "+
+				"write an index with digits only, and separate several with spaces", m[1])}
 		}
 	}
 	return nil
@@ -307,7 +307,7 @@ func (l *keyList) add(word string) (nameKind, error) {
 		return kind, err
 	}
 	if len(l.names) == maxKeyNames {
-		return kind, fmt.Errorf("the list names more than %d keys: divide it", maxKeyNames)
+		return kind, fmt.Errorf("the list names more than %d keys: split it", maxKeyNames)
 	}
 	l.kinds[word] = kind
 	l.names = append(l.names, keyName{text: word, kind: kind})
@@ -438,7 +438,7 @@ const seedPrefix = "seed:"
 type seedRange struct{ first, last uint64 }
 
 var errSeedRange = errors.New(
-	"malformed index of the seed: write seed:64 or seed:64-127, without spaces, and with numbers below 2^32")
+	"malformed seed index: write seed:64 or seed:64-127, without spaces, and with numbers below 2^32")
 
 func parseSeedRange(word string) (r seedRange, err error) {
 	first, last, isRange := strings.Cut(strings.TrimPrefix(word, seedPrefix), "-")
@@ -477,7 +477,7 @@ func loadSeedKeys(ctx context.Context, c *client.Client) (*seedKeys, error) {
 	s := &seedKeys{skipTo: make(map[int]int)}
 	for key, err := range c.Keys(ctx, "") {
 		if err != nil {
-			return nil, fmt.Errorf("look up indexes of the seed: %w", err)
+			return nil, fmt.Errorf("look up seed indexes: %w", err)
 		}
 		if key.Path != "" {
 			//nolint:gosec // not negative
@@ -496,9 +496,9 @@ func (s *seedKeys) positions(r seedRange) (from, to int, err error) {
 	present := sort.Search(len(s.keys)-from, func(i int) bool { return s.keys[from+i].index != r.first+uint64(i) })
 	missing := r.first + uint64(present) //nolint:gosec // not negative
 	if missing <= r.last {
-		return 0, 0, fmt.Errorf("no key of the cluster has the index %d of the seed: "+
-			"keysteward keys list shows the indexes; imported keys have none, and existing "+
-			"validators get theirs when the search after keysteward init has found them", missing)
+		return 0, 0, fmt.Errorf("no key of the cluster has the seed index %d: "+
+			"see keysteward keys list. Imported keys have no seed index, "+
+			"and existing validators get one only when the search after keysteward init finds them", missing)
 	}
 	return from, from + int(r.last-r.first) + 1, nil //nolint:gosec // at most len(s.keys)
 }

@@ -19,7 +19,7 @@ import (
 func DepositsCommand(a *kit.App) *cobra.Command {
 	list := &listing{}
 	show := &listing{}
-	const listSummary = "List deposits, their cost, and what they wait for"
+	const listSummary = "List deposits with their cost and status"
 	listCommand := list.List(a, "list", listSummary, kit.NoArguments, list.deposits)
 	listCommand = list.ByState(list.ByPod(list.ByPool(listCommand)), kit.DepositStates)
 	return kit.Group("deposits", "List and verify deposits",

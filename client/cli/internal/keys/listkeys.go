@@ -30,7 +30,7 @@ func KeysCommand(a *kit.App) *cobra.Command {
 	show := &describeCommand{app: a}
 	listCommand := list.List(a, "list", "List keys", kit.NoArguments, list.keys)
 	listCommand = list.ByState(list.ByPod(list.ByPool(listCommand)), kit.KeyStates)
-	const showSummary = "Show a key, its health and its history; its first digits are enough"
+	const showSummary = "Show a key with its health and history; a prefix of the public key is enough"
 	return kit.Group("keys", "Manage validator keys",
 		list.credentials.addTo(listCommand),
 		takeKeys(a, show.Command(a, "show PUBLICKEY", showSummary, nil, show.key), shownKey),
@@ -180,8 +180,8 @@ func stakeRows(g *kit.Grid, key wire.Key) {
 }
 
 var exitStates = map[string]string{
-	"submitted": "submitted, and sent again until the chain shows it",
-	"overdue":   "overdue: the chain does not show it, and it is sent again",
+	"submitted": "submitted: the cluster keeps sending it until the chain shows it",
+	"overdue":   "overdue: the chain does not show it, and the cluster keeps sending it",
 	"included":  "included in the chain: keep the validator running until its key is retired",
 }
 

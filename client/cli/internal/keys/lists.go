@@ -30,7 +30,7 @@ func forEachPage(page func(cursor string) (next string, err error)) error {
 			return err
 		}
 		if seen[next] {
-			return fmt.Errorf("%w: its pages repeat", client.ErrAnswer)
+			return fmt.Errorf("%w: the server repeated a page", client.ErrAnswer)
 		}
 		seen[next] = true
 		cursor = next

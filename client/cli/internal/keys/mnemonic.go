@@ -80,7 +80,7 @@ func (f *mnemonicFlags) passphrase() (passphrase, error) {
 	}
 	if err != nil {
 		return passphrase{}, fmt.Errorf(
-			"--mnemonic-passphrase-file %s: %w (for keys that an earlier version derived from this file add --%s)",
+			"--mnemonic-passphrase-file %s: %w (if an earlier version derived your keys from this file, add --%s)",
 			f.passphraseFile, err, exactFlag)
 	}
 	return passphrase{string(text), legacy}, nil
@@ -106,13 +106,13 @@ func isInvisible(r rune) bool { return unicode.IsControl(r) || r == '\ufeff' || 
 func (p passphrase) warn(w io.Writer, file string) {
 	if strings.TrimSpace(p.text) != p.text {
 		fmt.Fprintf(w,
-			"note: the passphrase in %s begins or ends with a space, which is used: "+
+			"note: the passphrase in %s begins or ends with a space, which is part of the passphrase: "+
 				"without it the keys are DIFFERENT\n",
 			file)
 	}
 	if p.legacy != p.text {
-		fmt.Fprintf(w, "note: %s is not one line of plain UTF-8. Only its text is used; "+
-			"earlier versions used every byte, which gives DIFFERENT KEYS: "+
-			"for those add --%s\n", file, exactFlag)
+		fmt.Fprintf(w, "note: %s is not one line of plain UTF-8. Only its text is used. "+
+			"Earlier versions used every byte, which gives DIFFERENT KEYS: to get those keys, add --%s\n",
+			file, exactFlag)
 	}
 }

@@ -27,23 +27,28 @@ func moveCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "move PUBLICKEY… --pool NAME",
 		Short: "Move keys to another pool",
-		Long: `Move keys to another pool. Its pods then get them, and its fee recipient gets their
-fees. Withdrawal credentials do not change. Keys move in batches of up to 1,000, each
+		Long: `Move keys to another pool. That pool's pods then get the keys, and its fee recipient gets
+their fees. Withdrawal credentials do not change. Keys move in batches of up to 1,000, each
 completely or not at all. The keys of one pod are in the same batch, if they fit.
 
-A pod with the remote signer loses the moved keys, and their validators miss duties until
-a pod of the new pool has them. It keeps them only if all its keys move, and the new pool
-allows its namespace. Keys also leave the pause of their former pool. The command names
-these effects first, and on a terminal it asks for confirmation.
+WARNING: a pod that uses the remote signer loses the moved keys, and their validators miss
+duties until a pod of the new pool has them. The pod keeps its keys only if all of them
+move, and the new pool allows its namespace. Its next start can cause new deposits, because
+it still asks its former pool for as many keys. A pause of the former pool no longer covers
+the moved keys.
 
-The pod's next start can pay new deposits, because it still asks its former pool for as
-many keys. Right after the move, and not before, change its manifest: set --pool if the pod
-has kept its keys, and otherwise lower --keys. If pods share a manifest, move the keys of all
-of them first. After a move to a shared pool, stop and release the pod instead.
+Steps:
+ 1. Run this command. It lists these effects first, and on a terminal asks for confirmation.
+    If several pods share a manifest, move the keys of all of them.
+ 2. Right after the move, and not before, change the pod's manifest: set --pool if the pod
+    has kept its keys, and otherwise lower --keys. After a move to a shared pool, stop and
+    release the pod instead.
 
-A key is refused if a pod has it as a keystore or requests it, if it is being paid for, if
-it is offered with other withdrawal credentials than the new pool's, or if its pool has
-"keystores: false" and the new one does not.
+A key cannot be moved if:
+  - a pod has or requests it as a keystore;
+  - it is being paid for;
+  - it is offered with withdrawal credentials that differ from the new pool's; or
+  - its pool has "keystores: false" and the new pool does not.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward keys list --pool '(none)' -o name | keysteward keys move - --pool acme",
@@ -162,7 +167,7 @@ func (f *moveFlags) effects(cmd *cobra.Command, c *client.Client, batches [][]st
 	for _, batch := range batches {
 		effects, err := c.Pool(f.pool).CheckMove(ctx, batch)
 		if p, isProblem := errors.AsType[*client.Problem](err); isProblem && p.Field == "dryRun" {
-			return []string{"the servers have an older version, which cannot say whether pods lose keys"}, nil
+			return []string{"the servers are too old to report whether pods lose keys"}, nil
 		}
 		if err != nil {
 			return nil, err

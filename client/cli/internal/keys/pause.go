@@ -35,14 +35,14 @@ func PauseCommand(a *kit.App) *cobra.Command {
 	f := &pauseFlags{}
 	cmd := f.command(a, &cobra.Command{
 		Use:   "pause (PUBLICKEY… | --pod POD | --pool POOL | --all) --reason TEXT",
-		Short: "Stop the remote signer for keys, pods, pools or everything",
-		Long: `Stop the remote signer for keys, pods, pools or everything. When the command has returned, no
-further block or attestation is allowed for them, on any node, and no pod gets their
-keystores. The keys stay with their pods, and their validators miss duties until you run
-keysteward resume.
+		Short: "Pause the remote signer for keys, pods, pools or the whole cluster",
+		Long: `Pause the remote signer for keys, pods, pools or the whole cluster. Once the command has
+returned, no node allows a further block or attestation for these keys, and no pod gets
+their keystores. The keys stay with their pods, and their validators miss duties until you
+run keysteward resume.
 
-The pause of a pod applies to every UID of its name. The pause of a key follows the key
-to other pods.
+The pause of a pod applies to every pod with that name, whatever its UID. The pause of a key
+follows the key to other pods.
 
 Pods that already have keystores sign without the cluster, so this cannot stop them. The
 command then names them and fails: stop these pods.
@@ -65,12 +65,21 @@ func ResumeCommand(a *kit.App) *cobra.Command {
 	cmd := f.command(a, &cobra.Command{
 		Use:   "resume (PUBLICKEY… | --pod POD | --pool POOL | --all)",
 		Short: "End a pause of the remote signer",
-		Long: `End a pause of the remote signer. Name what was paused: --all ends only the pause of
-everything. The command lists the pauses that have ended, and those that remain.
+		Long: `End a pause of the remote signer. Give the same target as to keysteward pause: --all ends
+only a pause that was made with --all. The command lists the pauses that have ended, and
+those that remain.
 
-A key that was paused because it signed outside the cluster needs --confirm-stopped. If
-it signs in two places it is slashed: first stop the other validator client permanently,
-and delete its keystores. A free key then goes into quarantine, like an imported one.
+Use --confirm-stopped for a key that was paused because it signed outside the cluster.
+
+WARNING: if the other validator client still has the key, the key signs in two places and is
+slashed.
+
+Steps for --confirm-stopped:
+ 1. Stop the other validator client permanently, and delete its keystores.
+ 2. Run this command with the key and --confirm-stopped. A free key then goes into
+    quarantine, like an imported one.
+
+See also "A key runs elsewhere" in the runbook.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward resume --pod staking/validator-0",
@@ -120,7 +129,7 @@ func (f *pauseFlags) pause(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	targets, err := f.targets(args)
 	switch {
 	case f.list && err == nil:
-		return kit.Usagef("--list takes no keys, --pod, --pool or --all")
+		return kit.Usagef("--list cannot be used with keys, --pod, --pool or --all")
 	case f.list:
 		pauses, err := c.Pauses(ctx)
 		if err != nil {
@@ -132,7 +141,7 @@ func (f *pauseFlags) pause(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	case err != nil:
 		return err
 	case strings.TrimSpace(f.reason) == "":
-		return kit.Usagef("give a --reason")
+		return kit.Usagef("--reason is required")
 	}
 	var sum wire.Pauses
 	for i, part := range targets {

@@ -21,7 +21,7 @@ import (
 // prints the same as [AssignmentsCommand], because existing scripts parse that output.
 func PodsCommand(a *kit.App) *cobra.Command {
 	l := &podListing{app: a}
-	return l.byHealth(l.command("List pods with their health; in a pipe, list their keys", l.list))
+	return l.byHealth(l.command("List pods with their health, or with their keys if the output is piped", l.list))
 }
 
 func (l *podListing) byHealth(cmd *cobra.Command) *cobra.Command {
@@ -126,7 +126,7 @@ func (l *podListing) list(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	return l.Print(cmd.OutOrStdout(), nil, func(g *kit.Grid) {
 		l.podsTable(g, rows)
 		if len(args) > 0 && len(rows) < selected {
-			g.Note("You may not see the health of every pod that you named: see keysteward whoami.")
+			g.Note("You are not allowed to see the health of some of these pods: see keysteward whoami.")
 		}
 		g.Note("%s; for more, see keysteward describe pod NAME", format.Plural(len(rows), "pod"))
 		if healthErr != nil {
@@ -214,7 +214,7 @@ func describePod(
 		isPod := func(o wire.ObjectHealth) bool { return o.Kind == wire.ObjectKindPod }
 		isHidden := err == nil && !slices.ContainsFunc(objects, isPod)
 		if isHidden {
-			g.Note("You may not see the health and events of %s: see keysteward whoami.", name)
+			g.Note("You are not allowed to see the health and events of %s: see keysteward whoami.", name)
 		} else {
 			g.Row("pod", name)
 			health.print(g, canvas, wire.ObjectKindPod)

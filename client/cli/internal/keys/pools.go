@@ -21,7 +21,7 @@ func PoolsCommand(a *kit.App) *cobra.Command {
 	list := &listing{}
 	show := &describeCommand{app: a}
 	remove := &listing{}
-	return kit.Group("pools", "List, show and delete pools of keys; keysteward apply creates them",
+	return kit.Group("pools", "List, show and delete pools of keys; create them with keysteward apply",
 		list.List(a, "list", "List pools", kit.NoArguments, list.pools),
 		show.Command(a, "get NAME", "Show a pool; -o yaml prints its file for keysteward apply",
 			kit.OneArgument("pool"), show.pool),
@@ -90,7 +90,7 @@ func builderRows(g *kit.Grid, s wire.PoolSpec) {
 		g.Row("builders", "none: only bids from gossip")
 	}
 	for _, b := range *s.Builders {
-		g.Row("builder", b.URL+", whose promises "+paymentLimitText(b.MaxExecutionPaymentGwei))
+		g.Row("builder", b.URL+"; promised payments "+paymentLimitText(b.MaxExecutionPaymentGwei))
 	}
 	if s.BuilderBoostFactor != nil {
 		g.Row("builder boost factor", *s.BuilderBoostFactor)
@@ -202,14 +202,14 @@ func resultRows(g *kit.Grid, pods []wire.PoolPod) {
 			fractionText(r.Votes-r.WrongHead-r.WrongTarget, r.Votes))
 	}
 	if knowsChain {
-		g.Note("Results begin again when the leader changes. A pod without a landed block may be losing them.")
+		g.Note("Results are reset when the leader changes. A pod with no block on the chain may be losing blocks.")
 	} else {
-		g.Note("No results from the chain yet. With the servers' --beacon-api, " +
-			"this table shows whether blocks land and votes are right.")
+		g.Note("No results from the chain yet. " +
+			"If the servers have --beacon-api, this table shows whether blocks reach the chain and votes are correct.")
 	}
 	if slices.ContainsFunc(pods, func(p wire.PoolPod) bool { return p.Results.SoleKeys > 0 }) {
-		g.Note("No other pod serves a pod's sole keys as well. " +
-			"Before you stop it, make sure that a pod without faults can take them.")
+		g.Note("A pod's sole keys have no other working pod without faults. " +
+			"Before you stop that pod, make sure that a pod without faults can take them over.")
 	}
 }
 

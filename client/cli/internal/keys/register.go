@@ -35,10 +35,11 @@ func registerCommand(a *kit.App) *cobra.Command {
 	f := &registerFlags{}
 	cmd := &cobra.Command{
 		Use:   "register FILE… --pool NAME",
-		Short: "Register the keys of earlier deposit data again",
-		Long: `Register the keys of files that keysteward keys generate wrote, after a restore or with a
-used seed. The cluster derives them from its seed again, and waits for their deposits.
-Keys that it knows do not change, so repeating the command is safe.
+		Short: "Register the keys from earlier deposit data files",
+		Long: `Register the keys from files that keysteward keys generate wrote earlier. Use this command
+after a restore, or if the seed was used before. The cluster derives them from its seed
+again, and waits for their deposits. Keys that it knows do not change, so repeating the
+command is safe.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward keys register lido-1.json lido-2.json --pool lido",
@@ -80,7 +81,7 @@ func (f *registerFlags) run(
 	}
 	keys := kit.Each(deposits, func(d filedDeposit) validator.PublicKey { return d.PublicKey })
 	f.Done(cmd, kit.Fields{"keys": keys, "pool": f.pool},
-		"the cluster knows the %s; new ones are in pool %s", format.Plural(len(keys), "key"), f.pool)
+		"%s registered; new ones are in pool %s", format.Plural(len(keys), "key"), f.pool)
 	return nil
 }
 
@@ -135,7 +136,7 @@ func readDepositFile(name string) ([]validator.DepositData, error) {
 		return nil, textfile.JSONError(err, text)
 	}
 	if len(entries) == 0 {
-		return nil, errors.New("no deposit in it")
+		return nil, errors.New("the file has no deposits")
 	}
 	deposits := make([]validator.DepositData, len(entries))
 	for i, e := range entries {
@@ -164,9 +165,8 @@ func (all filedDeposits) checkOwner(pool wire.Pool) error {
 	for _, d := range all {
 		address, _ := d.Credentials.Address()
 		if text := validator.FormatAddress(address); !strings.EqualFold(text, pool.Spec.WithdrawalAddress) {
-			return fmt.Errorf("%s has the withdrawal address %s, pool %s has %s: "+
-				"nothing was registered; run keysteward keys register with the file's own pool, "+
-				"or with --force if the pool's address has changed",
+			return fmt.Errorf("%s has the withdrawal address %s, but pool %s has %s: nothing was registered; run "+
+				"keysteward keys register with the file's own pool, or with --force if the pool's address has changed",
 				d.file, text, pool.Name, pool.Spec.WithdrawalAddress)
 		}
 	}

@@ -26,15 +26,23 @@ func ReleaseCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "release POD",
 		Short: "Release a pod's keys",
-		Long: `Release a pod's keys. They stay in quarantine until there is proof that the pod can no
-longer sign, and can be allocated again only then. With --pod-uid, other pods of the same
-name are not affected, and repeating the command has no further effect. Keys that the pod
-used through the remote signer are free at once. A pod of a shared pool is removed from
-it, but joins again if it still runs: to keep it from signing, pause it.
+		Long: `Release a pod's keys, so that other pods can get them.
 
---confirm-stopped confirms that the pod can no longer sign. A key that signs in two
-places is slashed: stop the validator permanently or switch its machine off first. The
-flag needs --pod-uid, the UID of the stopped pod: see keysteward assignments.
+Use this command when a pod no longer needs its keys. Keys that it used through the remote
+signer are free at once. Keys that it had as keystores stay in quarantine until there is
+proof that the pod can no longer sign. A pod of a shared pool is removed from the pool, but
+joins again if it still runs: pause it to keep it from signing.
+
+With --pod-uid, other pods of the same name are not affected, and repeating the command has
+no further effect.
+
+WARNING: --confirm-stopped takes the place of that proof. If the pod can still sign, its
+keys sign in two places and are slashed.
+
+Steps for --confirm-stopped:
+ 1. Stop the validator permanently, or switch its machine off.
+ 2. Look up the UID of the stopped pod in keysteward assignments.
+ 3. Run this command with --confirm-stopped and that --pod-uid.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward release staking/validator-0",

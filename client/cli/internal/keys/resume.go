@@ -28,19 +28,27 @@ func resumeCommand(a *kit.App) *cobra.Command {
 	f := &resumeFlags{app: a}
 	cmd := &cobra.Command{
 		Use:   "resume",
-		Short: "Resume deposits after a restore, or other use of the account",
-		Long: `Resume deposits that stopped because another party used the funding account. Nonces
-used by its transactions are skipped once those are final. Any further use stops deposits
-again.
+		Short: "Resume deposits that were stopped or held",
+		Long: `Resume deposits that were stopped or held.
 
-First find out who else has the account's key. If it was stolen, do not resume: move the
-money and give Keysteward another account (--funding-keystore).
+Use this command when keysteward status reports deposits-stopped, and you have dealt with
+the cause.
 
-Deposits also stop when the chain runs a fork that this version does not know. Upgrade
-first, or make sure that the fork leaves deposits as they are.
+WARNING: resuming ends every stop of an account, whatever its reason, and a deposit cannot
+be undone.
 
-The command also ends the hold of a confirmed restore, for all accounts. First check in
-keysteward restore status what would be paid: a deposit cannot be taken back.
+Steps:
+ 1. Read the reasons in keysteward deposits list.
+ 2. If another party used the funding account, find out who has its key. If the key was
+    stolen, do not resume: move the money and give Keysteward another account
+    (--funding-keystore).
+ 3. If the chain runs a fork that this version does not know, upgrade, or make sure that the
+    fork does not change deposits.
+ 4. If payments are held after a restore, check in keysteward restore status what would be
+    paid. Resuming ends that hold for all accounts.
+ 5. Run this command.
+
+For other reasons, see "Deposits are stopped" in the runbook.
 
 ` + kit.ExitHelp,
 		Args: kit.NoArguments,
@@ -79,7 +87,7 @@ func (f *resumeFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 		lines = append(lines, "deposits resumed; they were stopped because: "+account.Stop.Reason)
 	}
 	if why := before.Waiting; why.Code != "" && why.Code != reasonStopped {
-		lines = append(lines, fmt.Sprintf("deposits wait for another reason, %s, and continue automatically: %s",
+		lines = append(lines, fmt.Sprintf("deposits wait for another reason (%s), and continue automatically: %s",
 			why.Code, why.Detail))
 	}
 	if len(lines) == 0 {
@@ -109,7 +117,7 @@ func (f *resumeFlags) resume(
 		}
 	}
 	if needsConfirmation {
-		const warning = "Resuming ends all these stops, and a deposit cannot be taken back."
+		const warning = "Resuming ends all these stops, and a deposit cannot be undone."
 		//nolint:contextcheck // The question uses the command's context.
 		if kit.ConfirmByWord(cmd, warning, "resume", "deposits") != nil {
 			return fmt.Errorf("not confirmed: the deposits of %s stay stopped", account.Address)

@@ -28,26 +28,32 @@ func retireCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "retire PUBLICKEY… --reason TEXT",
 		Short: "Retire a key permanently",
-		Long: `Retire a key permanently: it is never allocated again. A key that was imported, adopted
-or paid for can return, but only with keysteward keys import. If the servers have a beacon
-node, keys of exited, slashed and withdrawn validators are retired automatically.
+		Long: `Retire a key permanently, so that it is never allocated again. A key that was imported,
+adopted or paid for can return, but only with keysteward keys import.
 
-This does not exit the validator. Its stake stays deposited, and shrinks every epoch while
-the validator is not running. Exit it first: keysteward keys exit.
+Use this command for a key that this cluster must not use, such as one that another team
+runs. If the servers have a beacon node, keys of exited, slashed and withdrawn validators
+are retired automatically.
 
-The mnemonic restores the secret key at any time, unless the key was imported. The cluster
-may have the only copy of an imported key, and does not disclose it after retirement: keep
-a copy of its keystore first, or use keysteward keys export instead.
+WARNING: this does not exit the validator. Its stake stays deposited, and shrinks every
+epoch while the validator is not running. The mnemonic restores only keys of the seed. The
+cluster may have the only copy of an imported key, and does not disclose it after
+retirement.
+
+Steps:
+ 1. Unless the validator runs elsewhere, exit it first with keysteward keys exit.
+ 2. For an imported key, keep a copy of its keystore, or use keysteward keys export instead.
+ 3. Run this command with a --reason.
 
 Imported keys and keys in use are retired only with --force:
-  - A held key leaves its pod's allocation. The pod signs with it until it is stopped.
-    When the pod requests its keys again, the keystore is removed and another key is
-    allocated, which may need a deposit.
+  - A held key leaves its pod's allocation. The pod signs with it until it is stopped. When
+    the pod requests its keys again, the keystore is removed and another key is allocated,
+    which may need a deposit.
   - A quarantined key may still be in use: do not run it elsewhere.
-  - An imported key without another keystore is lost: its validator can neither attest
-    nor exit, and loses stake.
-  - A pending deposit continues. No pod gets its key, so the validator loses stake until
-    you exit it.
+  - An imported key without another keystore is lost: its validator can neither attest nor
+    exit, and loses stake.
+  - A pending deposit continues. No pod gets its key, so the validator loses stake until you
+    exit it.
 
 ` + kit.ExitHelp,
 		Example: `  keysteward keys retire index:1234 --reason 'the validator has exited'
@@ -90,8 +96,8 @@ func (f *retireFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 		}
 	}
 	if slices.ContainsFunc(f.retired, func(key wire.Key) bool { return key.Pool == noPool }) {
-		fmt.Fprintln(cmd.ErrOrStderr(), "warning: retired keys still need a pool, or no named pool gets new deposits: "+
-			"name the same keys in keysteward keys move --pool default")
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning: retired keys still need a pool, and until they have one, "+
+			"no named pool gets new deposits: run keysteward keys move --pool default with the same keys")
 	}
 	return nil
 }

@@ -51,23 +51,24 @@ sidecar of the validator client, which then uses ` + defaultSignerURL + ` as its
 Web3Signer.
 
 Validator clients send no token and do not repeat a failed request. The proxy adds the
-token, and asks the next node if one does not answer or fails, for 2.5 s in all. This is
-safe: the cluster never signs two conflicting messages. Requests are limited to 32 MiB.
+token, and asks the next node if one does not answer or fails, for up to 2.5 s in total.
+This is safe: the cluster never signs two conflicting messages. Requests are limited to 32
+MiB.
 
 A pod authenticates with its projected service-account token. Outside Kubernetes use an
 access token for this pod (keysteward tokens create --pod), or a client certificate, with
-the --pod-uid that requested the keys. Every answer but 200 is logged with its reason, at
-most once in 10 s for each status.
+the --pod-uid that requested the keys. Every answer other than 200 is logged with its
+reason, at most once in 10 s for each status.
 
 With --pool the pod joins a shared pool. Through --keymanager-url the proxy keeps the
 client's keys equal to the pod's share, and their fee recipient, gas limit, graffiti and
-builders equal to the pool's. Without that URL the client must poll its public keys.
-Without --pool the share is the pod's allocation. When it is stopped, a pod of a pool signs
-until other pods serve its keys, at most for four epochs: stop the client after the proxy.
-A second signal ends the proxy at once.
+builders equal to the pool's. Without that URL the client must poll its public keys. Without
+--pool the share is the pod's allocation. When the proxy of a shared pool is told to stop,
+it keeps signing until other pods serve its keys, for at most four epochs: stop the client
+after the proxy. A second signal ends the proxy at once.
 
-Whoever reaches --listen can sign with the pod's keys. So it must be a loopback address,
-unless you give --listen-any-address.`,
+Anyone who can reach --listen can sign with the pod's keys. So it must be a loopback
+address, unless you give --listen-any-address.`,
 		Example: `  keysteward signer-proxy --signer https://n1:9000,https://n2:9000,https://n3:9000 \
     --token-file /var/run/secrets/keysteward/token --ca-file ca.crt
   keysteward signer-proxy --signer https://n1:9000,https://n2:9000,https://n3:9000 \
@@ -84,7 +85,7 @@ unless you give --listen-any-address.`,
 	flags.StringVar(&f.podUID, "pod-uid", "",
 		"UID of the pod that holds the keys (not needed with that pod's service-account token, or with --pool)")
 	flags.StringVar(&f.pod, "pod", "",
-		"name of that pod, for --pool outside Kubernetes or if others have the same --pod-uid")
+		"name of the pod; needed with --pool outside Kubernetes, or if other pods have the same --pod-uid")
 	flags.StringVarP(&f.namespace, "namespace", "n", "default", "namespace of --pod")
 	// For backward compatibility, --pod does not take its default from KEYSTEWARD_POD. Existing
 	// sidecars may set that variable for other commands, and it must not affect the proxy.
@@ -99,8 +100,7 @@ unless you give --listen-any-address.`,
 		"accept a --listen address other than loopback: everyone who can reach it can sign with the pod's keys")
 	flags.BoolVarP(&f.verbose, "verbose", "v", false, "log every failed attempt")
 	flags.StringVar(&f.keyFile, "create-key-file", "",
-		"only create this empty file if it is missing, and exit; "+
-			"Prysm needs one as --validators-external-signer-key-file")
+		"create this empty file if it is missing, then exit; Prysm needs one as --validators-external-signer-key-file")
 	kit.WithoutVariable(cmd, "create-key-file")
 	f.addShareFlags(cmd)
 	fileFlags := []string{
@@ -246,23 +246,24 @@ func (f *signerProxyFlags) addShareFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.share.Pool, "pool", "", "shared pool to join")
 	flags.StringVar(&f.share.Node, "node", "",
-		"machine of the pod; copies of a key are on different ones (default: from the pod's token)")
+		"machine on which the pod runs; copies of a key go to different machines (default: from the pod's token)")
 	flags.StringVar(&f.share.Group, "group", "",
-		"one of the pool's shared.groups; copies of a key are in different ones")
+		"group of the pod, from the pool's shared.groups; copies of a key go to different groups")
 	flags.StringVar(&f.share.KeymanagerURL, "keymanager-url", "",
 		"URL of the validator client's keymanager API, to add and remove its keys")
 	flags.StringVar(&f.share.KeymanagerTokenFile, "keymanager-token-file", "",
-		"file with the token of that API; it may appear later")
+		"file with the token of the keymanager API; it need not exist yet")
 	flags.StringVar(&f.share.KeymanagerCAFile, "keymanager-ca-file", "",
-		"PEM or DER file with the certificate of that API, or with its CA (default: the system's CAs)")
+		"PEM or DER file with the certificate or CA of the keymanager API (default: the system's CAs)")
 	flags.StringVar(&f.share.SignerURL, "signer-url", "",
 		"URL at which the validator client reaches this proxy (default: from --listen)")
 	flags.StringVar(&f.health, "health", "",
-		"listen address for GET /readyz, /covered and /metrics, which change nothing")
+		"listen address for the read-only endpoints /readyz, /covered and /metrics")
 	flags.BoolVar(&f.leave, "leave", false,
 		"make the proxy at --listen leave its pool, and wait until the validator client may stop")
 	flags.BoolVar(&f.operations, "operations", false,
-		"ask for no pod, so that tools can sign exits and deposits (needs --signer-operations on the servers)")
+		"forward requests without naming a pod, so that tools can sign exits and deposits "+
+			"(needs --signer-operations on the servers)")
 	// These flags ignore their environment variables. KEYSTEWARD_POOL, for example, may be set to a
 	// pool that is not shared.
 	for _, name := range []string{"pool", "leave", "operations"} {

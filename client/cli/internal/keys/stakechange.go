@@ -23,8 +23,8 @@ type stakeFlags struct {
 }
 
 const stakeHelp = `
-Repeating the command is safe: it shows the state of the first one and sends nothing new. To
-do the same a second time, give a new --id.
+Repeating the command is safe: it shows the state of the first request and sends nothing
+new. To make the same change a second time, give a new --id.
 
 `
 
@@ -62,7 +62,7 @@ func (f *stakeFlags) addTo(cmd *cobra.Command) {
 	f.AddTo(cmd, 0)
 	flags := cmd.Flags()
 	flags.StringVar(&f.id, "id", "",
-		"name of this change; each is executed at most once (default: from operation, key and amount)")
+		"ID of this change, which is executed at most once (default: derived from operation, key and amount)")
 	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	flags.BoolVar(&f.print, "print", false, "print the transaction for a wallet as JSON, and send nothing")
 	flags.BoolVar(&f.wait, "wait", false,

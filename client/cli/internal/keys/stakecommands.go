@@ -18,8 +18,8 @@ import (
 )
 
 const ownerHelp = `
-Only the validator's withdrawal address can ask for this. If that is not the cluster's funding
-account, the command prints the transaction for the owner's wallet instead.
+Only the validator's withdrawal address can request this. If that is not the cluster's
+funding account, the command prints the transaction for the owner's wallet instead.
 `
 
 func topUpCommand(a *kit.App) *cobra.Command {
@@ -41,9 +41,10 @@ func withdrawCommand(a *kit.App) *cobra.Command {
 	var amount string
 	var exit bool
 	cmd := stakeCommand(a, "withdraw PUBLICKEY (--amount-eth AMOUNT | --exit)",
-		"Withdraw a part of a stake, or all of it", `
-A compounding validator can withdraw its balance above 32 ETH (EIP-7002). --exit ends any
-validator permanently: keep it running until its key is retired.
+		"Withdraw part or all of a validator's stake", `
+A compounding validator can withdraw its balance above 32 ETH (EIP-7002). --exit exits any
+validator permanently, which cannot be undone: keep the validator running until its key is
+retired.
 `+ownerHelp, func(op *wire.StakeOperation) (err error) {
 			if exit == (amount != "") {
 				return kit.Usagef("give either --amount-eth or --exit")
@@ -73,7 +74,8 @@ must be a compounding validator of this cluster with the same withdrawal address
 			return kit.Usagef("--into: %w", err)
 		}
 		if target.String() == op.Pubkey {
-			return kit.Usagef("--into is the same key: to make it compounding, use keysteward deposits compound")
+			return kit.Usagef(
+				"--into names the same key: to convert it to compounding, use keysteward deposits compound")
 		}
 		op.Target = target.String()
 		op.Kind = wire.StakeOperationKindConsolidation

@@ -17,7 +17,7 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-var errDifferent = errors.New("chain and cluster differ")
+var errDifferent = errors.New("the chain and the cluster differ")
 
 type verifyFlags struct {
 	kit.Connection
@@ -36,14 +36,14 @@ func verifyCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify --execution-rpc URL",
 		Short: "Compare the cluster's deposits with the chain",
-		Long: `Compare the cluster's deposits with the chain and print every difference: missing,
-repeated and third-party deposits, other amounts, credentials or signatures, and
-unexplained nonces of funding accounts. Exit code 0 only if there is no difference.
+		Long: `Compare the cluster's deposits with the chain and print every difference: missing, repeated
+and third-party deposits, other amounts, credentials or signatures, and unexplained nonces
+of funding accounts. The exit code is 0 only if there is no difference.
 
-The command itself reads the chain, so the execution client may be a different one than
-the cluster uses. It must keep all logs of the deposit contract. Pending deposits can
-differ briefly; they are rechecked for the time of --settle. Failed requests are repeated
-for two minutes. Progress goes to standard error.
+The command itself reads the chain, so the execution client need not be the one that the
+cluster uses. It must keep all logs of the deposit contract. Pending deposits can differ
+briefly; they are rechecked for the time of --settle. Failed requests are repeated for two
+minutes. Progress goes to standard error.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward deposits verify --execution-rpc http://127.0.0.1:8545",
@@ -57,7 +57,7 @@ for two minutes. Progress goes to standard error.
 	flags := cmd.Flags()
 	flags.StringVar(&f.rpc, "execution-rpc", "", "http or https URL of an execution client")
 	flags.StringVar(&f.headersFile, "execution-rpc-headers-file", "",
-		`file with HTTP headers for it, one "Name: value" per line`)
+		"file with HTTP headers for the execution client, one \"Name: value\" per line")
 	flags.StringVar(&f.contract, "deposit-contract", "",
 		"address of the deposit contract (default: that of the public network)")
 	flags.StringVar(&f.forkVersion, "fork-version", "",

@@ -61,7 +61,7 @@ type Connection struct {
 func (n *Connection) AddTo(cmd *cobra.Command, timeout time.Duration) {
 	flags := cmd.Flags()
 	flags.StringSliceVar(&n.Servers, "server", nil,
-		"URLs of members, separated by commas; other members are found through them")
+		"URLs of members, separated by commas; the other members are discovered through them")
 	flags.StringVar(&n.TokenFile, "token-file", "",
 		"file with the bearer token (default: KEYSTEWARD_TOKEN, or the context's)")
 	flags.StringVar(&n.CAFile, "ca-file", "",
@@ -69,7 +69,7 @@ func (n *Connection) AddTo(cmd *cobra.Command, timeout time.Duration) {
 	flags.StringVar(&n.Cert, "client-cert", "",
 		"PEM file with a client certificate, instead of a token (needs --client-key)")
 	flags.StringVar(&n.Key, "client-key", "", "PEM file with the private key of --client-cert")
-	flags.DurationVar(&n.Timeout, "timeout", timeout, "longest wait for an answer or a result; 0: no limit")
+	flags.DurationVar(&n.Timeout, "timeout", timeout, "how long to wait for an answer or a result; 0: no limit")
 	flags.BoolVarP(&n.Quiet, "quiet", "q", false, "print errors only")
 	flags.BoolVarP(&n.Verbose, "verbose", "v", false, "log every attempt")
 	_ = cmd.MarkFlagFilename("token-file")

@@ -80,7 +80,7 @@ func FlagError(cmd *cobra.Command, err error) error {
 func valueError(name string, err *pflag.InvalidValueError) error {
 	expected := map[string]string{
 		"duration": "a duration, such as 30s or 10m", "bool": "true or false",
-		"int": "a whole number", "int64": "a whole number", "uint64": "a whole number from 0",
+		"int": "a whole number", "int64": "a whole number", "uint64": "a whole number, 0 or more",
 	}[err.GetFlag().Value.Type()]
 	if expected == "" {
 		return fmt.Errorf("%s %q: %w", name, err.GetValue(), err.Unwrap())

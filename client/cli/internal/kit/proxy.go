@@ -59,5 +59,5 @@ func ProxyStep(cmd *cobra.Command) string {
 		return ""
 	}
 	return "check that the servers are running, and reachable without a proxy: this command ignores " + variable +
-		", which only login, whoami, kubeconfig and kubectl's plugin follow"
+		"; only login, whoami, kubeconfig and kubectl's plugin use a proxy"
 }

@@ -65,7 +65,7 @@ func (s *screen) show(text string, now time.Time) {
 	}
 	s.text = text
 	s.updated = now
-	s.draw("Updated " + now.Format(time.TimeOnly) + ". Ctrl-C ends.")
+	s.draw("Updated " + now.Format(time.TimeOnly) + ". Press Ctrl-C to quit.")
 }
 
 // warn shows the user why the text is not being updated.

@@ -35,7 +35,7 @@ func OutputError(cmd *cobra.Command) error {
 	if !checked || o.failure.Load() == nil {
 		return nil
 	}
-	return fmt.Errorf("the command has done its work, but its output is incomplete: %w", *o.failure.Load())
+	return fmt.Errorf("the command succeeded, but its output is incomplete: %w", *o.failure.Load())
 }
 
 // underlyingWriter returns the file or terminal behind a command's standard output.

@@ -20,11 +20,11 @@ func RequireClouds(own wire.OwnClouds) error {
 		return nil
 	case own.Email == "":
 		return fmt.Errorf(
-			"no logical cloud names you, and your account has no verified email address: "+
-				"ask %s to add your subject %q to one; %s",
+			"you are not a user of any logical cloud, and your account has no verified email address: "+
+				"ask %s to add your subject %q to a cloud; %s",
 			own.Contact, own.Subject, AfterJoining)
 	}
-	return fmt.Errorf("no logical cloud names you yet: ask %s to add your address %s to one; %s",
+	return fmt.Errorf("you are not a user of any logical cloud yet: ask %s to add your address %s to a cloud; %s",
 		own.Contact, own.Email, AfterJoining)
 }
 
@@ -32,7 +32,7 @@ func RequireClouds(own wire.OwnClouds) error {
 // some of the person's groups.
 func WarnOfOmittedGroups(cmd *cobra.Command, own wire.OwnClouds) {
 	if own.Incomplete {
-		kit.Warn(cmd, "the identity provider did not give your groups or your address, so no context is removed: "+
+		kit.Warn(cmd, "the identity provider did not supply your groups or your address, so no context was removed: "+
 			"if a cloud is missing, run keysteward login again, and if that does not help, ask "+own.Contact)
 	} else if own.OmittedGroups > 0 {
 		kit.Warn(cmd, fmt.Sprintf("%d of your groups did not fit into your session: to get a missing cloud, "+

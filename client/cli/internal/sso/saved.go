@@ -76,7 +76,7 @@ func (s Saved) Renew(
 	case token != "" && token != ended:
 		return nil
 	case !first:
-		return fmt.Errorf("the sign-in that another command began has failed: run %s", s.LoginCommand())
+		return fmt.Errorf("the sign-in of another command has failed: run %s", s.LoginCommand())
 	}
 	if err := s.failedSignIn(); err != nil {
 		return err

@@ -34,7 +34,7 @@ type Browser struct {
 }
 
 func (b *Browser) AddTo(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&b.onlyPrint, "no-browser", false, "to sign in, only print the address to open")
+	cmd.Flags().BoolVar(&b.onlyPrint, "no-browser", false, "print the sign-in address instead of opening a browser")
 	cmd.Flags().Uint16Var(&b.port, "sso-port", 0,
 		"port of 127.0.0.1 to which the browser returns after signing in (default: a free one)")
 }
@@ -68,7 +68,8 @@ func (b *Browser) SignIn(ctx context.Context, cmd *cobra.Command, a *kit.App, n 
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "%s\n\n  %s\n\n", request, attempt.URL)
 	fmt.Fprintf(cmd.ErrOrStderr(),
-		"If the browser is on another computer, first run there: ssh -L %d:127.0.0.1:%[1]d THIS-HOST\n", port)
+		"If the browser is on another computer, first run this on that computer: ssh -L %d:127.0.0.1:%[1]d THIS-HOST\n",
+		port)
 	return awaitBrowser(ctx, listener, attempt)
 }
 

@@ -52,14 +52,14 @@ func (d *document) recognizeEncrypted(o object, password any) {
 func otherSecret(o object, name string) string {
 	switch {
 	case o.has("nextaccount", "next_account"):
-		return "seed of a wallet: its validator keys are in keystores of their own"
+		return "seed of a wallet: its validator keys are in separate keystores"
 	case isCache(o, name):
-		return "cache of keys that are in keystores of their own"
+		return "cache of keys that are in separate keystores"
 	case o.text("version") == "3" && !o.has("pubkey", "publickey") && ciphertext(o) == "":
 		return "keystore version 3: an Ethereum account, not a validator key"
 	case strings.HasPrefix(o.text("pubkey"), "08021221"):
 		// This prefix marks a secp256k1 key in libp2p's encoding.
-		return "network key of Nimbus, not a validator key"
+		return "Nimbus network key, not a validator key"
 	case name == "withdrawal-keystore.json" && strings.Count(o.text("path"), "/") != 5:
 		return "withdrawal key: keep it offline, validators do not need it"
 	}

@@ -133,12 +133,12 @@ func (f *finder) examine(one file) {
 	case err != nil:
 		f.addOther(one.Name, kindOfUnreadable(one.Name), "cannot read the file: "+errorWithoutPath(err))
 	case bytes.HasPrefix(head, []byte(appleDouble)), strings.HasPrefix(base, "._") && !hasMarker(foldASCII(head)):
-		f.addOther(one.Name, Harmless, "file attributes of macOS")
+		f.addOther(one.Name, Harmless, "macOS file attributes")
 	case databaseName.MatchString(base):
 		f.addOther(one.Name, Harmless, "slashing protection database: export it with the validator client (EIP-3076)")
 	case base == ".disable":
 		f.disabled[filepath.Dir(one.Name)] = true
-		f.addOther(one.Name, Harmless, "marks a disabled key of Nimbus")
+		f.addOther(one.Name, Harmless, "marks a key as disabled in Nimbus")
 	case f.examineArchive(one, r, head):
 	default:
 		f.examineText(one, r, head)

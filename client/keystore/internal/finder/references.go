@@ -61,8 +61,8 @@ func (f *finder) followReferences() {
 		case len(keys) == 0:
 			f.Others = append(f.Others, Other{
 				Name: ref.name, Kind: Unavailable, PublicKey: ref.publicKey,
-				Reason: "the keystore that it names is missing or invalid: " +
-					"copy that into the folder, or correct the path",
+				Reason: "it refers to a missing or invalid keystore: " +
+					"copy the keystore into the folder, or correct the path",
 			})
 		case !reported[ref.file]:
 			reported[ref.file] = true

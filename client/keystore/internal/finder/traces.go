@@ -16,8 +16,7 @@ import (
 // only if the parsers have accounted for all its traces.
 
 const (
-	reasonUnread = "contains a key, or an archive, in a form that cannot be read: " +
-		"save it as a file of its own, without base64"
+	reasonUnread    = "contains a key or an archive in an unreadable form: save it as a separate file, without base64"
 	reasonEncrypted = "encrypted or external values, which may contain keys: " +
 		"decrypt or fetch them, or move the file away"
 

@@ -63,7 +63,7 @@ func (f *finder) start(ctx context.Context, path string) error {
 
 func (f *finder) walk(ctx context.Context, folder, resolved string, depth int) error {
 	if f.visited[resolved] {
-		f.addOther(folder, Harmless, "folder was searched under another name")
+		f.addOther(folder, Harmless, "folder was already searched under another name")
 		return nil
 	}
 	if depth > f.limits.depth {
@@ -111,7 +111,7 @@ func (f *finder) list(name, realFolder string, mode fs.FileMode) string {
 	case ignoredFolder.MatchString(filepath.Base(name)):
 		f.addOther(name, Harmless, reasonIgnored)
 	case contains(resolved, realFolder):
-		f.addOther(name, Harmless, "link to a folder above it: not followed")
+		f.addOther(name, Harmless, "link to a parent folder: not followed")
 	default:
 		return resolved
 	}
