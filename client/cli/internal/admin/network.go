@@ -44,8 +44,8 @@ test network to mainnet, create a new cluster with a new seed instead. A network
 reset needs a new cluster too.
 
 Steps:
- 1. Finish any upgrade. Only from feature level 13 on does the cluster refuse a change that
-    could get a key slashed.
+ 1. Finish any upgrade. Below feature level 13, the cluster does not check whether the
+    change could get a key slashed.
  2. Restart all members with the flags of the right network. The leader refuses a network
     that contradicts its own flags.
  3. Run this command. To correct only the genesis time, give just --genesis-time.

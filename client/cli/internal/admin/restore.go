@@ -48,8 +48,8 @@ for deposits that you have withdrawn or corrected since, and fee recipients that
 replaced. Never run this command in a rehearsal, even if it would fail.
 
 Steps:
- 1. Stop the lost cluster permanently. If it had no validators, run this command without
-    flags, and skip the other steps.
+ 1. If this cluster replaces a lost one, stop the lost cluster permanently. A cluster without
+    validators then needs only this command, without flags.
  2. Permanently stop every validator with a keystore that keysteward assignments does not
     list for its pod. Pods of the remote signer and of shared pools keep running.
  3. Run this command with --validators-stopped, which confirms steps 1 and 2. Add --wait to

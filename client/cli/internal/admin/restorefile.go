@@ -46,7 +46,7 @@ elsewhere, both clusters allocate the same keys and make the same deposits, and 
 are slashed.
 
 Steps:
- 1. If you are replacing a cluster, stop all of its nodes permanently.
+ 1. Unless you restore into the cluster that made the backup, stop that cluster permanently.
  2. Check that the servers have a key-encryption key (--seal) of the cluster that made the
     backup. Authenticate with a certificate, or a token from the servers' --token-hashes:
     the restore suspends all other access tokens.
