@@ -151,7 +151,7 @@ func (c *Config) check() error {
 	case c.Sealer == nil:
 		return errors.New("node has no sealer")
 	case c.SnapshotsKept < 0:
-		return fmt.Errorf("snapshots to keep: %d, must be at least 1", c.SnapshotsKept)
+		return fmt.Errorf("cannot keep %d snapshots: expected at least 1", c.SnapshotsKept)
 	case c.TickInterval < 0, c.CommitTimeout < 0:
 		return fmt.Errorf("tick interval %v, commit timeout %v: must not be negative", c.TickInterval, c.CommitTimeout)
 	case c.LeaseTimeout > c.HeartbeatTimeout:

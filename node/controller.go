@@ -105,7 +105,7 @@ const confirmInterval = 500 * time.Millisecond
 func AfterRestoreConfirmed(controller Controller) Controller {
 	return ControllerFunc(controller.Name(), func(ctx context.Context, s *Session) error {
 		if s.View().RestoreOpen() {
-			s.node.log.Warn("controller waits for restore confirmation", "duty", controller.Name())
+			s.node.log.Warn("controller waiting for restore confirmation", "duty", controller.Name())
 		}
 		for s.View().RestoreOpen() {
 			if sleep.For(ctx, confirmInterval) != nil {

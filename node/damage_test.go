@@ -83,7 +83,7 @@ func TestDamagedDataIsRefused(t *testing.T) {
 		"vote in a later term": {func(t *testing.T, path string) {
 			t.Helper()
 			inStore(t, path, func(s *raftlog.Store) error { return s.SetUint64([]byte(raftlog.KeyLastVoteTerm), 1000) })
-		}, "has a vote"},
+		}, "the stored vote is from"},
 		"snapshot flipped": {func(t *testing.T, path string) {
 			t.Helper()
 			newest, _ := newestOf(t, path)

@@ -125,6 +125,6 @@ func (n *Node) starved() bool {
 func (n *Node) DiskSpeedCheck() Check {
 	took := n.raft.SyncTime()
 	limit := n.cfg.HeartbeatTimeout / 5
-	detail := fmt.Sprintf("a sync takes %v, and should take less than %v", took.Round(time.Millisecond), limit)
+	detail := fmt.Sprintf("a disk sync takes %v (expected less than %v)", took.Round(time.Millisecond), limit)
 	return Check{Name: "disk-speed", OK: took < limit, Detail: detail}
 }

@@ -163,7 +163,7 @@ func (f *Freshness) LeadersToken(ctx context.Context, hash [sha256.Size]byte) (*
 	case f.lookups <- struct{}{}:
 		defer func() { <-f.lookups }()
 	case <-ctx.Done():
-		return nil, fmt.Errorf("too many tokens wait for the leader: %w", ctx.Err())
+		return nil, fmt.Errorf("too many token lookups are waiting for the leader: %w", ctx.Err())
 	}
 	for {
 		leaderChanged := f.node.AwaitLeader(ctx)

@@ -59,7 +59,7 @@ func watchLeadership(
 	}
 }
 
-var errStuck = errors.New("controller does not stop")
+var errStuck = errors.New("controller did not stop")
 
 // stuckChecks is the number of steps into which isStuck divides its timeout.
 const stuckChecks = 20

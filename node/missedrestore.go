@@ -25,7 +25,8 @@ func (n *Node) RecordRestore(member string, number uint64) error {
 		return nil
 	}
 	return n.folder.RecordRestore(number, func() {
-		n.log.Warn("signing stopped until restore is applied", "restore", number, "applied", applied, "member", member)
+		n.log.Warn(
+			"signing stopped until the restore is applied", "restore", number, "applied", applied, "member", member)
 	})
 }
 

@@ -13,7 +13,7 @@ import (
 // ErrWrongNetwork means that this node's flags name a different Ethereum network than the one
 // recorded in the cluster's data. The node still votes. It leads if no other node can, so that an
 // admin can correct the recorded network, but it signs, pays and assigns nothing.
-var ErrWrongNetwork = errors.New("this node's flags name another network than its data")
+var ErrWrongNetwork = errors.New("this node's flags and its data name different networks")
 
 // NetworkCheck names the readiness check that fails while [Config.Network] contradicts the state.
 const NetworkCheck = "network"

@@ -24,7 +24,7 @@ func TestOutdatedCopyStartsOnlyAfterARecovery(t *testing.T) {
 		before := tree(t, m.cfg.DataDir)
 		_, err := Open(m.cfg, m.listen())
 		require.ErrorIs(t, err, ErrOutdatedCopy)
-		require.ErrorContains(t, err, "copy it again, into a new folder. Otherwise set this folder aside")
+		require.ErrorContains(t, err, "copy its data again, into a new folder. Otherwise set this folder aside")
 		require.NotRegexp(t, "delete|empty", err.Error())
 		require.True(t, m.inspect().OutdatedCopy)
 		require.Equal(t, before, tree(t, m.cfg.DataDir))
@@ -55,7 +55,7 @@ func TestOutdatedCopyJoinsNoQuorumIfItsMarkFails(t *testing.T) {
 		require.NoError(t, os.Remove(filepath.Join(outdated.cfg.DataDir, formatFile)))
 		outdated.StopAsCopy("original.test:8300")
 		require.ErrorIs(t, <-outdated.Failed(), ErrOutdatedCopy)
-		require.Contains(t, outdated.journal.String(), "outdated copy not marked")
+		require.Contains(t, outdated.journal.String(), "cannot mark data folder as an outdated copy")
 
 		ctx, cancel := context.WithTimeout(t.Context(), rafttest.Patience)
 		defer cancel()

@@ -93,7 +93,7 @@ func (s *Session) propose(ctx context.Context, cmd *fsmpb.Command) outcome {
 		return outcome{err: fmt.Errorf("encode command: %w", err)}
 	}
 	if len(encoded) > MaxCommandBytes {
-		return outcome{err: fmt.Errorf("%w: %d bytes, at most %d", ErrTooLarge, len(encoded), MaxCommandBytes)}
+		return outcome{err: fmt.Errorf("%w: %d bytes, expected at most %d", ErrTooLarge, len(encoded), MaxCommandBytes)}
 	}
 	return s.submit(ctx, &proposal{cmd: encoded, done: make(chan outcome, 1)})
 }

@@ -134,7 +134,7 @@ func TestInvalidExitIsRefused(t *testing.T) {
 	require.Contains(t, requireProblem(t, exit(), http.StatusConflict, problem.WrongState, "").Detail,
 		"no validator with key "+pubkey.String())
 	for want, change := range map[string]func(*beacon.Validator){
-		"already exits": func(v *beacon.Validator) {
+		"is already exiting": func(v *beacon.Validator) {
 			v.ExitEpoch = 101
 			v.WithdrawableEpoch = 121
 		},

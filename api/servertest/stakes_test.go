@@ -187,7 +187,7 @@ func TestStakeChangesAreCheckedOnTheBeaconChain(t *testing.T) {
 	put("a", exit, http.StatusOK, `"planned"`)
 	put("b", exit, http.StatusConflict, stake.StatusQueued)
 	planner.Network.ChainID++
-	put("b", topUp, http.StatusConflict, "no final deposit")
+	put("b", topUp, http.StatusConflict, "no finalized deposit")
 	require.Contains(t, h.do(access.RoleViewer, http.MethodGet, "/v1/stake-changes", "").Body.String(), `"id":"a"`)
 	require.Contains(t, h.get("/v1/stake-changes/a").Body.String(), `"kind":"exit"`)
 }

@@ -53,7 +53,7 @@ func TestKeysExit(t *testing.T) {
 
 	got = sh.run(t, "keys", "exit", key, "--yes")
 	require.Equal(t, ExitFailure, got.code)
-	require.Contains(t, got.err, "already exits")
+	require.Contains(t, got.err, "is already exiting")
 	require.Contains(t, got.err, "1 of 1 validator cannot exit now")
 	require.Len(t, cluster.Beacon.Submitted(), 1)
 }

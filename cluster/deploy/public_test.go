@@ -82,7 +82,7 @@ func TestUnusablePublicValuesAreRejected(t *testing.T) {
 		`httpRoute.enabled=true`:                                 "needs httpRoute.parentRefs",
 		`httpRoute={"enabled":true,"parentRefs":[{"name":"g"}]}`: "httpRoute.enabled needs a host name",
 		`httpRoute={"enabled":true,"parentRefs":[{"name":"g"}],"hostnames":["a.test:443"]}`: "without https:// or port",
-		`service.publicPort=8200`:                       "is the API's port already",
+		`service.publicPort=8200`:                       "the API already uses port 8200",
 		`pods=[],allowedNamespaces=["a"]`:               "allowedNamespaces needs pods",
 		`pods=[],leaderService={"type":"LoadBalancer"}`: "leaderService needs pods",
 	} {

@@ -19,11 +19,11 @@ import (
 // without a cluster.
 const DefaultChainDir = ".chain"
 
-const chainHelp = `Run a development chain, for a cluster that runs elsewhere, such as in Kubernetes.
+const chainHelp = `Run a development chain for a cluster that runs elsewhere, such as in Kubernetes.
 
-It writes values.yaml for Keysteward's Helm chart and the funding account (funding/)
-to --dir. The chain runs until Ctrl-C, and continues at the next start. Everybody who
-can reach --listen can use it.`
+The command writes values.yaml for Keysteward's Helm chart and the funding account
+(funding/) to --dir. The chain runs until Ctrl-C, and continues at the next start.
+Anyone who can reach --listen can use the chain.`
 
 func chainCommand(signals <-chan os.Signal) *cobra.Command {
 	dir := DefaultChainDir
@@ -37,7 +37,8 @@ func chainCommand(signals <-chan os.Signal) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			host, _, err := net.SplitHostPort(listen)
 			if ip := net.ParseIP(host); err != nil || ip == nil || ip.IsUnspecified() {
-				return fmt.Errorf("%w: --listen %q: expected IP:PORT at which the cluster reaches it", ErrUsage, listen)
+				return fmt.Errorf(
+					"%w: --listen %q: expected the IP:PORT at which the cluster can reach the chain", ErrUsage, listen)
 			}
 			return runChain(cmd.Context(), dir, listen, cmd.OutOrStdout(), cmd.ErrOrStderr(), signals)
 		},

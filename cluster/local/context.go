@@ -60,7 +60,7 @@ func saveContext(ctx context.Context, path string, c contexts.Context) savedCont
 			f.Current = c.Name
 		}
 		if replaces && old.LocalDir != c.LocalDir {
-			note += noteLineBreak + "It no longer leads to the development cluster in " + old.LocalDir + "."
+			note += noteLineBreak + "The context no longer points to the development cluster in " + old.LocalDir + "."
 		}
 		return nil
 	})

@@ -138,7 +138,8 @@ func (f *dataFolder) nodeCount(wanted int) (int, error) {
 	case wanted == 0:
 		return f.saved.Nodes, nil
 	}
-	return 0, fmt.Errorf("%w: --nodes %d: the cluster in %s was created with %d: omit the flag, or use another --dir",
+	return 0, fmt.Errorf(
+		"%w: --nodes %d: the cluster in %s was created with --nodes %d: omit the flag, or use another --dir",
 		ErrUsage, wanted, f.path, f.saved.Nodes)
 }
 

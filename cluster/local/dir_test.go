@@ -121,7 +121,7 @@ func TestNumberOfNodes(t *testing.T) {
 			have, err := c.folder.nodeCount(c.wanted)
 			if c.fails {
 				require.ErrorIs(t, err, ErrUsage)
-				require.ErrorContains(t, err, "was created with 5")
+				require.ErrorContains(t, err, "was created with --nodes 5")
 				return
 			}
 			require.NoError(t, err)

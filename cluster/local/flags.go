@@ -95,28 +95,30 @@ func bind(cmd *cobra.Command, o *Options) {
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.BoolVar(&o.quickstart, flagQuickstart, false,
-		"start the example cluster, as without flags; other flags change it")
+		"start the example cluster, which is the default without flags; other flags override its settings")
 	f.StringVar(&o.Dir, "dir", DefaultDir, "data folder; created if missing")
-	f.IntVar(&o.Nodes, "nodes", 0, fmt.Sprintf("number of nodes (default: as before, else %d)", DefaultNodes))
+	f.IntVar(&o.Nodes, "nodes", 0, fmt.Sprintf(
+		"number of nodes (default: that of the existing cluster, or %d for a new one)", DefaultNodes))
 	f.IntVar(&o.APIPort.Number, flagAPIPort, DefaultAPIPort,
 		"API port of the first node; the others use the next ones (0: any free ports)")
 	f.IntVar(&o.RaftPort.Number, flagRaftPort, DefaultRaftPort,
 		"Raft port of the first node; the others use the next ones (0: any free ports)")
 	f.IntVar(&o.ChainPort.Number, flagChainPort, DefaultChainPort, "JSON-RPC port of the chain (0: any free port)")
 	f.Uint64Var(&o.FundingETH, flagFundingETH, 0,
-		"initial balance of a new cluster's funding account in ETH (default: plenty, except with --quickstart); "+
-			"'keysteward-local fund' adds to it")
+		"initial balance of a new cluster's funding account in ETH (default: "+
+			"practically unlimited, except with --quickstart); 'keysteward-local fund' adds to it")
 	f.IntVar(&o.Examples, "examples", 0, "number of example pods that get two keys each")
 	f.IntVar(&o.Validators, "validators", 0,
 		"number of example validators that sign through the cluster, with two keys each")
 	f.IntVar(&o.Shared, "shared", 0,
-		"number of example validators that divide the six keys of a shared pool, with two copies of each")
+		"number of example validators in a shared pool with six keys and two copies of each key")
 	f.BoolVar(&o.TLS, "tls", false, "use TLS on both ports, with generated certificates; cannot be disabled later")
 	f.StringArrayVar(&o.NodeFlags, "node-flag", nil,
-		"flag of 'keysteward server' for every node, such as --node-flag=--spare-keys=4; "+
-			"overrides the launcher's; can be repeated")
+		"flag to pass to 'keysteward server' on every node, such as --node-flag=--spare-keys=4; "+
+			"overrides the launcher's flags; can be repeated")
 	f.StringVar(&o.Context, "context", "",
-		"save a context of this name for keysteward; it becomes the current one unless that is a real cluster's")
-	f.BoolVar(&o.Once, "once", false, "stop once the examples have their keys; exit code 0 if successful")
+		"name of a keysteward context to save; "+
+			"it becomes the current context, unless the current one points to a real cluster")
+	f.BoolVar(&o.Once, "once", false, "stop once the example pods have their keys, with exit code 0 on success")
 	f.StringVar(&o.Keysteward, "keysteward", "", "keysteward binary (default: next to this program, else in PATH)")
 }

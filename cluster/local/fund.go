@@ -33,7 +33,7 @@ func fundCommand() *cobra.Command {
 		Use:   "fund --eth N",
 		Short: "Add ether to the funding account",
 		Long: `Send ether to the funding account of a running cluster that was created with
---quickstart or --` + flagFundingETH + `. It comes from another account of the same chain.`,
+--quickstart or --` + flagFundingETH + ". The ether comes from another account on the same chain.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if eth == 0 || eth > maxFundingETH {
@@ -87,7 +87,8 @@ func openFaucet(dir string) (*keystore.Key, error) {
 	raw, err := os.ReadFile(account.Keystore)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf(
-			"%w: the funding account in %s started with plenty; only clusters created with --%s need this command",
+			"%w: the funding account in %s already has a practically unlimited balance; "+
+				"only clusters created with --%s need this command",
 			ErrUsage, dir, flagFundingETH)
 	}
 	if err != nil {

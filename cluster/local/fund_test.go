@@ -26,5 +26,5 @@ func TestFundRejectsInvalidInput(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, (&ClusterFile{}).write(dir))
 	_, _, err := fund(t.Context(), dir, 1)
-	require.ErrorContains(t, err, "started with plenty")
+	require.ErrorContains(t, err, "practically unlimited balance")
 }

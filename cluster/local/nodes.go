@@ -162,7 +162,7 @@ func (n *Nodes) AwaitEnd(ctx context.Context, i int) error {
 	case <-p.done:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("%s does not end: %w", p.name, context.Cause(ctx))
+		return fmt.Errorf("%s did not exit: %w", p.name, context.Cause(ctx))
 	}
 }
 

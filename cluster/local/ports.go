@@ -107,7 +107,8 @@ func (c *portChooser) choose(ctx context.Context, flag string, wanted Port, befo
 		case err == nil:
 		case remembered && flag == flagRaftPort:
 			return nil, fmt.Errorf(
-				"--%s: %w; the cluster cannot change it: stop the program that uses it, or use another --dir",
+				"--%s: %w; an existing cluster cannot change its ports: "+
+					"stop the program that uses the port, or use another --dir",
 				flag, err)
 		case remembered && wanted.Given, c.flexible && !wanted.Given:
 			return c.pickFree(ctx, flag, count)
@@ -118,7 +119,7 @@ func (c *portChooser) choose(ctx context.Context, flag string, wanted Port, befo
 	return list, nil
 }
 
-const otherPortAdvice = "choose another one (0: any free one)"
+const otherPortAdvice = "choose another port (0: any free port)"
 
 func (c *portChooser) pickFree(ctx context.Context, flag string, count int) ([]int, error) {
 	var list []int

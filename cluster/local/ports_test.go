@@ -136,7 +136,7 @@ func TestPortOfAnEarlierStartIsInUse(t *testing.T) { //nolint:paralleltest // se
 	before.API = []int{taken}
 	_, err = chooseAndRelease(t, Options{APIPort: Port{Number: DefaultAPIPort}}, folderWithPorts(before), 1)
 	require.ErrorIs(t, err, ErrPort)
-	require.ErrorContains(t, err, "choose another one (0: any free one)")
+	require.ErrorContains(t, err, "choose another port (0: any free port)")
 	// as the error suggests
 	p, err := chooseAndRelease(t, freePortOptions, folderWithPorts(before), 1)
 	require.NoError(t, err)

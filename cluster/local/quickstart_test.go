@@ -83,7 +83,7 @@ func TestQuickstartReplacesOnlyPortsThatAreNotGiven(t *testing.T) {
 	require.NotContains(t, []int{p.API[0], p.Raft[0], p.Chain}, taken.Number)
 
 	_, err = chooseAndRelease(t, o, folderWithPorts(ports{API: p.API, Raft: []int{taken.Number}}), 1)
-	require.ErrorContains(t, err, "the cluster cannot change it")
+	require.ErrorContains(t, err, "an existing cluster cannot change its ports")
 	o.APIPort.Given = true
 	_, err = chooseAndRelease(t, o, &dataFolder{isNew: true}, 1)
 	require.ErrorIs(t, err, ErrPort)

@@ -75,14 +75,16 @@ func Run(ctx context.Context, o Options, out io.Writer, signals <-chan os.Signal
 		return err
 	}
 	if o.quickstart && !o.APIPort.Given && p.API[0] != DefaultAPIPort {
-		l.console.printf("This cluster uses other ports than the manual, whose examples have %d.\n", DefaultAPIPort)
+		l.console.printf("This cluster does not use port %d, which the examples in the manual "+
+			"assume.\n", DefaultAPIPort)
 	}
 	l.config = &clusterConfig{folder: l.folder, ports: p}
 	l.config.Flags = func(int) []string { return o.NodeFlags }
 	// The hint is passed as an environment variable, because --keysteward can name an older release
 	// that would refuse the flag.
 	l.config.Env = []string{
-		"KEYSTEWARD_TOKEN_HINT=keysteward-local or make run has printed the file of one, usually .local/tokens/admin.",
+		"KEYSTEWARD_TOKEN_HINT=keysteward-local and make run print the path of a token file, " +
+			"usually .local/tokens/admin.",
 	}
 	l.spawner = newSpawner()
 	defer l.spawner.close()
@@ -97,7 +99,7 @@ func adviseOnFolder(err error, o Options) error {
 		another = "choose another folder with --" + flagQuickstart + " --dir FOLDER"
 	}
 	if file, readErr := ReadClusterFile(o.Dir); errors.Is(err, ErrDirInUse) && readErr == nil && len(file.Nodes) > 0 {
-		return fmt.Errorf("%w, whose web page is %s/: use that cluster, stop it, or %s",
+		return fmt.Errorf("%w (web page: %s/): use that cluster, stop it, or %s",
 			err, file.Nodes[0].API, another)
 	}
 	return fmt.Errorf("%w: %s", err, another)

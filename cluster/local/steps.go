@@ -46,7 +46,7 @@ func (n *Nodes) AwaitLeader(ctx context.Context) (int, error) {
 			return i, nil
 		}
 	}
-	return 0, fmt.Errorf("the leader %s is none of the local nodes", cluster.Leader)
+	return 0, fmt.Errorf("the leader %s is not one of the local nodes", cluster.Leader)
 }
 
 // Count returns the number of nodes, whether they run or not.

@@ -56,7 +56,7 @@ func (s summary) String() string {
 	}
 	fmt.Fprintf(&b, "\nTry in another terminal:\n")
 	writeSuggestion(&b, "see what the cluster is doing", shell.Path(s.Binary)+" status --watch "+s.connectionFlags())
-	writeSuggestion(&b, "keys for another pod", s.allocateCommand())
+	writeSuggestion(&b, "request keys for another pod", s.allocateCommand())
 	if s.HasSharedPool {
 		writeSuggestion(&b, "add a validator to the shared pool; it takes a share, and returns it on Ctrl-C",
 			s.joinPoolCommand())

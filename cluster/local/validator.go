@@ -26,14 +26,16 @@ import (
 // keysPerValidator is the number of keys of a simulated validator.
 const keysPerValidator = 2
 
-const validatorHelp = `Simulate a validator whose keys stay in the cluster: in every slot, the remote signer
-signs its attestations. There is no beacon node, so the votes reach no chain.
+const validatorHelp = `Simulate a validator that uses the remote signer. Its keys stay in the cluster, which
+signs its attestations in every slot. There is no beacon node, so the attestations reach
+no chain.
 
-A new NAME gets keys first. A NAME that has run before keeps its identity and does not
-ask for new keys, so you can see that the signer refuses it once its keys have moved.
+A validator with a new NAME first requests keys. A NAME that has run before keeps its
+identity and requests no new keys, so you can watch the signer refuse it once its keys
+have moved.
 
-With --pool it joins a shared pool and signs with its share. When it is stopped, it first
-hands its keys to the other pods; a second signal ends it at once.`
+With --pool, the validator joins a shared pool and signs with its share. When you stop
+it, it first transfers its keys to the other pods. A second signal ends it immediately.`
 
 func validatorCommand(signals <-chan os.Signal) *cobra.Command {
 	dir := DefaultDir

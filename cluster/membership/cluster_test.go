@@ -174,7 +174,7 @@ func TestBootstrapSaysWhyItWaits(t *testing.T) {
 		}, `has the name "n2" instead of n9`},
 		"another list": {func(list []*testNode) {
 			list[0].peers = append(list[0].peers[:2:2], "n3=127.0.0.1:1")
-		}, "has other founders"},
+		}, "has different initial members"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -68,8 +68,8 @@ func (c *leaderView) decideJoin(q joinRequest) (joinAnswer, joinAction) {
 	case q.HasState && !q.Joining:
 		return answer(verdictRemoved, "%s is no longer a member of cluster %s", q.ID, c.clusterID)
 	case !c.canJoin(q):
-		return answer(verdictRefused, "%s at %s is not in --peers and does not match their pattern (name-N): "+
-			"an operator must add it (keysteward cluster join %s)", q.Name, q.Raft, q.Raft)
+		return answer(verdictRefused, "%s at %s is not in --peers and does not match the pattern of their names "+
+			"(name-N): an operator must add it (keysteward cluster join %s)", q.Name, q.Raft, q.Raft)
 	case !c.withinReplicas(q.Name):
 		return answer(verdictWait, "%s exceeds the configured number of replicas, %d", q.Name, c.replicaCount)
 	case q.ClusterID == "":
@@ -169,7 +169,7 @@ func (c *leaderView) promotionProblem(m node.Member, id Identity, err error, com
 	case id.ID != m.ID:
 		return fmt.Sprintf("does not answer: %s is at %s", id.ID, m.Address)
 	case id.ClusterID != c.clusterID:
-		return "has not stored yet that it belongs to cluster " + c.clusterID
+		return "has not yet recorded that it belongs to cluster " + c.clusterID
 	case id.Applied+node.MaxPromotionLag < commit:
 		return fmt.Sprintf("is %d log entries behind", commit-id.Applied)
 	}

@@ -137,7 +137,8 @@ func (d *discovery) missingMembers(ctx context.Context, config node.Configuratio
 		case err != nil:
 			list = append(list, fmt.Sprintf("%s at %s %s", m.ID, m.Address, describeFailure(err)))
 		case id.ID != m.ID && id.Name != m.Name():
-			list = append(list, fmt.Sprintf("%s is no longer at %s, %s is: give its new address in --peers",
+			list = append(list, fmt.Sprintf(
+				"%s is no longer at %s, where %s now answers: give the member's new address in --peers",
 				m.ID, m.Address, id.ID))
 		case id.ID != m.ID:
 			list = append(list, fmt.Sprintf("%s lost its disk: %s is at %s", m.ID, id.ID, m.Address))
@@ -150,7 +151,7 @@ func (d *discovery) missingMembers(ctx context.Context, config node.Configuratio
 	voters := config.Voters()
 	reason := "no leader: " + strings.Join(list, "; ")
 	if lost > voters-(voters/2+1) {
-		reason += fmt.Sprintf("; %d of %d voters lost their disks, and with them the quorum: bring the disks back or, "+
+		reason += fmt.Sprintf("; %d of %d voters lost their disks, so the quorum is lost: bring the disks back or, "+
 			"if they are permanently lost, see keysteward cluster recover --help", lost, voters)
 	}
 	return reason
@@ -241,7 +242,8 @@ func keepOneCluster(answers []joinAnswer, own string) ([]joinAnswer, error) {
 	})
 	if len(ids) > 1 && answersByCluster[ids[0]] == answersByCluster[ids[1]] {
 		return nil, fmt.Errorf(
-			"the addresses in --peers lead to the clusters %s: correct them, or stop the wrong nodes",
+			"the addresses in --peers belong to different clusters (%s): "+
+				"correct the addresses, or stop the wrong nodes",
 			strings.Join(ids, " and "))
 	}
 	return slices.DeleteFunc(answers, func(a joinAnswer) bool {

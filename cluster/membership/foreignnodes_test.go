@@ -29,5 +29,5 @@ func TestJoinIgnoresAForeignNodeThatAnswersFirst(t *testing.T) {
 		require.Equal(t, c.want, got, name)
 	}
 	_, err := keepOneCluster([]joinAnswer{invites, leader}, "")
-	require.ErrorContains(t, err, "the clusters a and b")
+	require.ErrorContains(t, err, "different clusters (a and b)")
 }

@@ -50,7 +50,7 @@ func (p *peerProtocol) handleJoin(ctx context.Context, q joinRequest) joinAnswer
 		}
 		failpoint.Reach(PointAfterRemoval)
 	}
-	return joinAnswer{Verdict: verdictWait, Detail: "the configuration has changed meanwhile"}
+	return joinAnswer{Verdict: verdictWait, Detail: "the Raft configuration changed during the request"}
 }
 
 func (p *peerProtocol) addNonvoter(q joinRequest, c *leaderView) joinAnswer {
@@ -103,7 +103,7 @@ func (p *peerProtocol) answerAsFollower(q joinRequest) (a joinAnswer, decided bo
 	case q.ClusterID != "" && a.ClusterID != "" && q.ClusterID != a.ClusterID &&
 		q.ClusterID != p.node.View().Meta().GetRestore().GetReplacedCluster():
 		a.Verdict = verdictOtherCluster
-		a.Detail = fmt.Sprintf("%s has data of cluster %s, but %s of cluster %s",
+		a.Detail = fmt.Sprintf("%s has data of cluster %s, but %s has data of cluster %s",
 			q.ID, q.ClusterID, p.node.ID(), a.ClusterID)
 	default:
 		a.Verdict = verdictNoLeader

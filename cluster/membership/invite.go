@@ -52,7 +52,7 @@ func (p *peerProtocol) invitationProblem(i invitation) string {
 	case p.node.HasState():
 		return fmt.Sprintf("%s has data of cluster %s", p.node.ID(), own)
 	case p.isInitialMember():
-		return p.node.ID() + " is a founder in its --peers: start it with --invited"
+		return p.node.ID() + " is an initial member according to its --peers: start it with --invited"
 	case own != "":
 		return fmt.Sprintf("%s is joining cluster %s", p.node.ID(), own)
 	}

@@ -66,7 +66,7 @@ func TestMembersStayAfterQuorumLoss(t *testing.T) {
 		list[1].down()
 		list[0].wipe()
 		list[1].wipe()
-		requireWaits(t, list[2], "2 of 3 voters lost their disks, and with them the quorum")
+		requireWaits(t, list[2], "2 of 3 voters lost their disks, so the quorum is lost")
 		for _, p := range list[:2] {
 			requireWaits(t, p, "n3 already has data: cannot join")
 			requireWaits(t, p, "2 of 3 voters lost their disks")

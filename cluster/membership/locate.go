@@ -103,7 +103,7 @@ func (p *peerProtocol) recordObstacle(ctx context.Context, m node.Member, obstac
 		return
 	}
 	if previous == nil || previous.Error() != obstacle.Error() {
-		p.log.Warn("new address of member not used", "reason", obstacle)
+		p.log.Warn("cannot use new address of member", "reason", obstacle)
 	}
 }
 
@@ -161,8 +161,8 @@ func (p *peerProtocol) moveNotes(config node.Configuration) (list []string) {
 			list = append(list, obstacle.Error())
 		} else if m.ID == p.node.ID() && m.Stored != "" {
 			list = append(list, fmt.Sprintf("this node has moved from %s to %s: "+
-				"start all nodes with the new addresses in --peers, "+
-				"or, while the others have a leader, run keysteward cluster join %[2]s", m.Stored, m.Address))
+				"start all nodes with the new addresses in --peers; "+
+				"or, if the other members have a leader, run keysteward cluster join %[2]s", m.Stored, m.Address))
 		}
 	}
 	return list

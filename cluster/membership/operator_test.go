@@ -46,7 +46,7 @@ func TestOperatorAddsAndRemovesNodeOfAnyName(t *testing.T) {
 		join := func(l *testNode) error { return errorOnly(l.cluster.Join(t.Context(), alice(), west.address)) }
 		requireMembershipError(t, withLeader(t, initialMembers, join), node.CannotJoin, "does not answer")
 		west.up()
-		requireWaits(t, west, "not in --peers and does not match their pattern (name-N)")
+		requireWaits(t, west, "not in --peers and does not match the pattern of their names")
 		require.NoError(t, withLeader(t, initialMembers, join))
 		requireMembers(t, list...)
 		id := west.node.ID()
@@ -201,7 +201,7 @@ func TestInitialMemberOrNodeWithDataDeclinesInvitation(t *testing.T) {
 		list := testNodes(t, "n1", "n2", "n3")
 		list[0].up()
 		p := list[0].cluster.protocol
-		require.Contains(t, p.invitationProblem(invitation{ClusterID: "c0de"}), "is a founder in its --peers")
+		require.Contains(t, p.invitationProblem(invitation{ClusterID: "c0de"}), "is an initial member")
 		other := testNodes(t, "a1", "a2", "a3")
 		bootstrapAll(t, other)
 		requireMembershipError(t, errorOnly(leader(t, other...).cluster.Join(t.Context(), alice(), list[0].address)),

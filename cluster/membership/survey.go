@@ -122,7 +122,8 @@ func (s bootstrapSurvey) decide() (decision bootstrapDecision) {
 	hasMoreReplicas := replicas.managed && replicas.known && replicas.n > len(list)
 	if hasMoreReplicas && !s.hasPattern && decision.waiting == "" {
 		decision.waiting = fmt.Sprintf(
-			"%d replicas are configured, but the addresses of those not in --peers cannot be derived from their names",
+			"%d replicas are configured, but some are not in --peers, "+
+				"and their addresses cannot be derived from their names",
 			replicas.n)
 	}
 	for _, n := range s.others {
@@ -148,7 +149,7 @@ func identityProblem(n probeResult, peerList string) string {
 	case n.id.Name != n.Name:
 		return fmt.Sprintf("the node at %s has the name %q instead of %s", n.Raft, n.id.Name, n.Name)
 	case n.id.Founders != peerList:
-		return fmt.Sprintf("%s has other founders in its --peers: %q", n.Name, n.id.Founders)
+		return fmt.Sprintf("%s has different initial members in its --peers: %q", n.Name, n.id.Founders)
 	}
 	return ""
 }
@@ -164,12 +165,12 @@ func (s bootstrapSurvey) otherProblem(n probeResult, peerList string) string {
 	case replicas.includes(n.Name) && !replicas.known:
 		return "the number of replicas is not known (yet), so a larger cluster may exist"
 	case replicas.includes(n.Name):
-		return fmt.Sprintf("%d replicas are configured, and %s at %s, which may be part of a cluster, %s",
+		return fmt.Sprintf("%d replicas are configured, and %s at %s may be part of a cluster, but it %s",
 			replicas.n, n.Name, n.Raft, describeFailure(n.err))
 	case n.absent(), !replicas.managed && n.unreachableIP():
 		return ""
 	}
-	return fmt.Sprintf("%s at %s may be part of a cluster, and %s", n.Name, n.Raft, describeFailure(n.err))
+	return fmt.Sprintf("%s at %s may be part of a cluster, but it %s", n.Name, n.Raft, describeFailure(n.err))
 }
 
 func (d *discovery) runSurvey(ctx context.Context) bootstrapSurvey {

@@ -127,8 +127,8 @@ func TestClusterIsNeverBootstrappedBesideAnother(t *testing.T) {
 		"of five, one has no name yet": {
 			view{host: pods, managed: true, known: true, n: 5, but: all(answersWithoutState, 3)},
 			"",
-			"5 replicas are configured, and ks-4 at ks-4.peers:1, " +
-				"which may be part of a cluster, does not answer: the host name it does not resolve (yet)",
+			"5 replicas are configured, and ks-4 at ks-4.peers:1 " +
+				"may be part of a cluster, but it does not answer: the host name it does not resolve (yet)",
 		},
 		"of five, one starts": {
 			view{
@@ -198,7 +198,7 @@ func TestClusterIsNeverBootstrappedBesideAnother(t *testing.T) {
 		},
 		"not wanted and silent": {
 			view{host: pods, managed: true, known: true, n: 3, but: all(failsWith(errSilent), 3)},
-			"", "ks-3 at ks-3.peers:1 may be part of a cluster, and does not answer",
+			"", "ks-3 at ks-3.peers:1 may be part of a cluster, but it does not answer",
 		},
 		"names can not be looked up": {
 			view{host: pods, managed: true, known: true, n: 3, but: all(failsWith(errNoDNS), 8)},
@@ -241,7 +241,7 @@ func TestClusterIsNeverBootstrappedBesideAnother(t *testing.T) {
 					n.err = nil
 					n.id.Founders = "x"
 				}),
-			}, "", `ks-4 has other founders in its --peers: "x"`,
+			}, "", `ks-4 has different initial members in its --peers: "x"`,
 		},
 		"another name": {
 			view{host: pods, but: all(func(n *probeResult) {

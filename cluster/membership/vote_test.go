@@ -32,7 +32,7 @@ func TestPromotionNeedsACurrentMember(t *testing.T) {
 		"another cluster": {
 			Identity{ID: "n4-0a", ClusterID: "beef", Applied: commit},
 			nil,
-			"has not stored yet that it belongs to cluster c0de",
+			"has not yet recorded that it belongs to cluster c0de",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -19,7 +19,7 @@ func TestUnsuitableCAsStopOnlyNewClusters(t *testing.T) {
 	members := root.Intermediate(t, "members")
 	for says, unsuitable := range map[string]*pkitest.Authority{
 		"CN=company in --raft-tls-ca covers CN=callers": root,
-		"allows no client certificates": root.Intermediate(t,
+		"forbids client certificates": root.Intermediate(t,
 			"web", pkitest.Uses(x509.ExtKeyUsageServerAuth)),
 	} {
 		t.Run(says, func(t *testing.T) {

@@ -30,8 +30,10 @@ const schemeS3 = "s3"
 
 func (o *backupOptions) bind(f *pflag.FlagSet) {
 	f.DurationVar(&o.every, "backup-every", 0, "interval between scheduled backups, such as 1h (0: none)")
-	f.StringVar(&o.to, "backup-to", "", "existing folder, preferably shared by all nodes, or s3://BUCKET/PREFIX")
-	f.IntVar(&o.keep, "backup-keep", 0, "scheduled backups of this cluster to keep; older ones are deleted (0: all)")
+	f.StringVar(&o.to, "backup-to", "",
+		"destination of scheduled backups: an existing folder, preferably shared by all nodes, or s3://BUCKET/PREFIX")
+	f.IntVar(&o.keep, "backup-keep", 0,
+		"number of this cluster's scheduled backups to keep; older ones are deleted (0: all)")
 	f.StringVar(&o.s3.Endpoint, "backup-s3-endpoint", "", "URL of the S3-compatible server (default: Amazon S3)")
 	f.StringVar(&o.s3.Region, "backup-s3-region", "", "region of the bucket (default: detected)")
 	f.BoolVar(&o.s3.PathStyle, "backup-s3-path-style", false,
@@ -46,7 +48,7 @@ func (o *backupOptions) check() error {
 	bucket := strings.HasPrefix(o.to, schemeS3+"://")
 	switch {
 	case o.every != 0 && o.every < schedule.MinEvery:
-		return fmt.Errorf("--backup-every %v: 0, or at least %v", o.every, schedule.MinEvery)
+		return fmt.Errorf("--backup-every %v: expected 0, or at least %v", o.every, schedule.MinEvery)
 	case (o.every == 0) != (o.to == ""):
 		return errors.New("--backup-every and --backup-to must be set together")
 	case o.keep < 0:

@@ -49,7 +49,7 @@ func (o *options) beaconConfig() (beacon.Config, error) {
 	urls := o.beaconAPI.urls()
 	cfg := beacon.Config{URL: urls[0], Fallbacks: urls[1:], Services: o.beaconNodes, HTTP: o.sockets.httpClient()}
 	if o.deposits.network == "" {
-		return cfg, errors.New("--beacon-api needs --network: exits on another network must not retire keys")
+		return cfg, errors.New("--beacon-api needs --network, so that exits on another network cannot retire keys")
 	}
 	var err error
 	cfg.Network, err = o.deposits.resolveNetwork()

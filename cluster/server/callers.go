@@ -28,14 +28,13 @@ type callerOptions struct {
 
 func (o *callerOptions) bind(f *pflag.FlagSet) {
 	f.StringVar(&o.tokenHashes, "token-hashes", "",
-		"file with names, roles and SHA-256 hashes of access tokens, for first access; "+
-			"remove it once other tokens exist")
+		"file with names, roles and SHA-256 hashes of the initial access tokens; remove it once other tokens exist")
 	f.StringVar(&o.certRoles, "cert-roles", "",
-		"file that maps client certificates to names and roles "+
-			"(default: the name is the common name, the role the organization keysteward:ROLE)")
+		"file that maps client certificates to names and roles (default: "+
+			"the common name is the name, and the organization keysteward:ROLE sets the role)")
 	f.StringVar(&o.renewedCert, "renewed-client-cert", "",
-		"file with a caller's certificate that a program renews; "+
-			"status warns if it is not renewed in time, even if it is not in use")
+		"file with a client certificate to monitor; "+
+			"keysteward status warns if it is not renewed in time, even if it is not in use")
 	f.StringVar(&o.kubernetes, "kubernetes", "",
 		"Kubernetes API that verifies pod tokens: in-cluster or a kubeconfig file; without it, pod tokens are rejected")
 	f.StringSliceVar(&o.pods, "pods", nil, "pods that may request keys: "+
@@ -44,11 +43,11 @@ func (o *callerOptions) bind(f *pflag.FlagSet) {
 		":remote allows keys with the remote signer only; "+
 		":pool allows only this pool, and can be repeated (needs --kubernetes)")
 	f.StringSliceVar(&o.allowedNamespaces, "allowed-namespaces", nil,
-		"namespaces whose pods may request keys, whatever --pods allows; "+
-			"with --witness kubernetes, only their pods are watched (default: all)")
+		"namespaces from which pods may request keys, as a further limit on --pods; "+
+			"with --witness kubernetes, only pods in these namespaces are watched (default: all)")
 	f.StringVar(&o.audience, "pod-token-audience", "keysteward", "audience of the pods' projected tokens")
 	f.IntVar(&o.rateLimit, "rate-limit", access.DefaultRateLimit,
-		"requests per second and caller, in bursts of four seconds' worth (0: no limit)")
+		"maximum requests per second for each caller, with bursts of four times that number (0: no limit)")
 	f.IntVar(&o.maxKeysPerPod, "max-keys-per-pod", validators.DefaultMaxKeysPerPod, "maximum keys per pod")
 	f.BoolVar(&o.assignmentsPublic, "assignments-public", false, "serve /assignments without authentication")
 }
@@ -58,7 +57,7 @@ func (o *callerOptions) check(statefulSet string) error {
 	case o.rateLimit < 0:
 		return fmt.Errorf("--rate-limit %d is negative", o.rateLimit)
 	case o.kubernetes != "" && len(o.pods) == 0 && statefulSet == "":
-		return errors.New("--kubernetes needs --pods: which pods may request keys")
+		return errors.New("--kubernetes needs --pods, which lists the pods that may request keys")
 	case o.kubernetes == "" && len(o.pods) > 0:
 		return errors.New("--pods needs --kubernetes, which verifies pod tokens")
 	case o.kubernetes == "" && len(o.allowedNamespaces) > 0:

@@ -43,13 +43,13 @@ func newServerCommand(version string) *cobra.Command {
 		Long: `Run a cluster member until SIGTERM or Ctrl-C. Certificates, CAs and tokens are read
 again when their files change, and after SIGHUP.
 
-The first node of --peers bootstraps a new cluster once all of them have answered
-that they have no data. A node with data continues from it. A node without data
-joins the existing cluster; /readyz says what it waits for. A node with --invited
-only joins, and never bootstraps.
+The first node of --peers bootstraps a new cluster once all peers have confirmed that
+they have no data. A node with data resumes from that data. A node without data joins
+the existing cluster; /readyz shows what it is waiting for. A node with --invited only
+joins, and never bootstraps.
 
-Exit code 2 means that the flags or variables themselves are invalid. After any
-other failure, start the node again: a file or an address may only be late.`,
+Exit code 2 means that the flags or environment variables are invalid. After any other
+failure, start the node again: a file or an address may not have been available yet.`,
 		Example: serverExample,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

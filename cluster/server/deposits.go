@@ -73,8 +73,8 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 		"JSON-RPC URL of an execution client; repeat for failover; without it, no deposits are made")
 	f.StringVar(&o.headersFile, "execution-rpc-headers-file", "",
 		"file with HTTP headers for --execution-rpc"+headersHelp)
-	f.StringVar(&o.network, "network", "", "mainnet, hoodi, sepolia (deposits need its gating token) or custom, "+
-		"whose flags default to the answers of --beacon-api; holesky is shut down")
+	f.StringVar(&o.network, "network", "", "mainnet, hoodi, sepolia (deposits need its gating token) or custom; "+
+		"the parameters of a custom network are read from --beacon-api unless flags set them; holesky is shut down")
 	f.Uint64Var(&o.chainID, "chain-id", 0, "chain ID of a custom network")
 	f.Int64Var(&o.genesisTime, "genesis-time", 0,
 		"beacon chain genesis of a custom network in Unix seconds, for slashing protection")
@@ -87,41 +87,43 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 	f.StringVar(&o.contract, "deposit-contract", "", "deposit contract of a custom network, 0x…")
 	f.StringVar(&o.forkVersion, "fork-version", "", "genesis fork version of a custom network, 0x and 8 hex digits")
 	f.Uint64Var(&o.confirmations, "confirmations", 0,
-		"blocks until a deposit is final, on a custom network (default: the finalized block)")
+		"number of blocks after which a deposit is final on a custom network (default: wait for finality)")
 	f.Uint64Var(&o.startBlock, "deposit-start-block", 0, "first block to search for deposits, "+
 		"such as the one that created the deposit contract; "+
 		"if the contract has older deposits, also set --seed-unused-before-start-block")
 	f.BoolVar(&o.seedUnusedBeforeStart, "seed-unused-before-start-block", false,
 		"confirm that keys of this seed have no deposits before --deposit-start-block; "+
-			"if they have, they are deposited twice")
+			"a key with such a deposit would be deposited twice")
 	f.BoolVar(&o.indexAll, "index-all-deposits", false,
-		"read all earlier deposits from the execution client, even with --beacon-api; it must keep all logs")
+		"read all earlier deposits from the execution client, even with --beacon-api; the client must keep all logs")
 	f.UintSliceVar(&o.startIndexes, "seed-start-indexes", nil,
-		"key indexes of the seed from which to search for existing deposits, "+
-			"besides 0 and round numbers; also after keysteward init")
+		"additional key indexes at which to start searching for existing deposits of the seed, "+
+			"besides 0 and round numbers; can also be set after keysteward init")
 	f.StringVar(&o.withdrawalAddress, "withdrawal-address", "", "execution address for withdrawals (credentials 0x01)")
 	f.StringSliceVar(&o.allowedOwners, "allowed-withdrawal-addresses", nil,
-		"owners for whom pools can pay deposits and top-ups, besides --withdrawal-address "+
-			"(default: only top-ups of imported keys in the pool default, with a warning)")
+		"withdrawal addresses, besides --withdrawal-address, for which the cluster may pay deposits and top-ups "+
+			"(default: none, except that imported keys in the default pool can be topped up after a warning)")
 	f.BoolVar(&o.compounding, "compounding", false,
 		"create compounding validators (credentials 0x02; needs --withdrawal-address)")
 	f.BoolVar(&o.bls, "bls-withdrawal", false,
-		"derive withdrawal keys from the same seed (credentials 0x00, whose deposits the Heze fork burns)")
+		"derive withdrawal keys from the same seed (credentials 0x00); the Heze fork burns such deposits")
 	f.Uint64Var(&o.amountGwei, "amount-gwei", 32_000_000_000, "deposit per key in gwei")
 	f.StringVar(&o.keystore, "funding-keystore", "", "keystore file of the funding account")
 	f.StringVar(&o.passwordFile, "funding-password-file", "", "file with the password of --funding-keystore")
 	f.StringVar(&o.signer, "funding-signer", "",
-		"external signer of the funding account, with eth_signTransaction (Web3Signer) or clef: URL or socket path")
+		"URL or socket path of an external signer for the funding account: "+
+			"clef, or one with eth_signTransaction, such as Web3Signer")
 	f.StringVar(&o.signerAddress, "funding-address", "", "address of the funding account (needs --funding-signer)")
 	f.Uint64Var(&o.maxFeeGwei, "max-fee-gwei", deposits.DefaultMaxFeeGwei,
-		"maximum fee per gas in gwei; up to it, a stuck deposit transaction is replaced with a higher fee")
+		"maximum fee per gas in gwei; a stuck deposit transaction is replaced with higher fees up to this limit")
 	f.IntVar(&o.inFlight, "deposits-in-flight", deposits.DefaultInFlight,
 		"maximum deposits that are signed but not included in a block")
 	f.IntVar(&o.maxPerDay, "max-deposits-per-day", 0,
 		"maximum deposits signed within 24 hours of cluster time; others wait (0: no limit)")
-	f.IntVar(&o.spareKeys, "spare-keys", 0, "keys to keep ready beyond current requests")
+	f.IntVar(&o.spareKeys, "spare-keys", 0, "number of spare keys to keep ready beyond current requests")
 	f.StringVar(&o.onOff, flagDeposits, "on",
-		"off: no new deposits, and no need for a funding account; requests beyond the free keys are rejected")
+		"on or off; with off, the cluster makes no new deposits, needs no funding account, "+
+			"and rejects requests that exceed the free keys")
 	all.AddFlagSet(f)
 }
 

@@ -26,10 +26,10 @@ const initSecretsHelp = `Create the missing Secrets of a cluster in Kubernetes: 
 (PREFIX-api-ca, PREFIX-raft-ca), and the certificate of a first admin (--admin, in
 PREFIX-admin).
 
-This command can be repeated. It changes an existing Secret only to add a missing
-name of --hosts to a certificate that it has created. A deleted certificate is
-created again by the same CA. A deleted key-encryption key is not created again,
-since a new one could not decrypt anything. Secrets in --given must exist.
+It is safe to repeat this command. The only change that it makes to an existing
+Secret is to add missing names of --hosts to a certificate that it created. A deleted
+certificate is issued again by the same CA. A deleted key-encryption key is not created
+again, since a new one could not decrypt anything. Secrets in --given must exist.
 
 The Helm chart and the kustomize base run this command as a Job.`
 
@@ -140,13 +140,14 @@ func newSecretsCommand(
 	f.StringVar(&plan.RaftTLS, "raft-tls", "",
 		"Secret for the certificate for connections between members (default: none)")
 	f.StringSliceVar(&plan.Given, "given", nil,
-		"Secrets above that another party creates; if one is missing, nothing is created")
+		"Secrets from the other flags that you provide yourself; if one is missing, nothing is created")
 	f.StringSliceVar(&plan.Hosts, "hosts", nil, "host names of all nodes")
-	f.StringSliceVar(&plan.APINames, "api-names", nil, "further host names of the API, such as those of Services")
+	f.StringSliceVar(&plan.APINames, "api-names", nil, "additional host names of the API, such as those of Services")
 	f.DurationVar(&plan.Lifetime, "lifetime", pki.Lifetime, "validity of the nodes' certificates")
 	f.StringVar(&plan.Admin, "admin", "", "name of the first admin (default: none)")
 	f.DurationVar(&plan.AdminLifetime, "admin-lifetime", 90*24*time.Hour, "validity of the admin's certificate")
 	f.StringVar(&job.caCopy.Secret, "copy-ca-from", "", "Secret whose ca.crt is copied for a Gateway (default: none)")
-	f.StringVar(&job.caCopy.ConfigMap, "copy-ca-to", "", "existing ConfigMap that gets that copy")
+	f.StringVar(&job.caCopy.ConfigMap, "copy-ca-to", "",
+		"existing ConfigMap to which the CA of --copy-ca-from is copied")
 	return cmd
 }

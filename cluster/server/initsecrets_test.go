@@ -40,7 +40,7 @@ func initSecretsWithoutPermissions(t *testing.T, flags string) (kinds []string, 
 func TestInitSecretsRejectsIncompleteFlags(t *testing.T) {
 	t.Parallel()
 	for flags, says := range map[string]string{
-		"":                 "no Secrets wanted",
+		"":                 "no Secrets requested",
 		"--copy-ca-from=a": "must be set together",
 		"--copy-ca-to=b":   "must be set together",
 		"--copy-ca-from=a --copy-ca-to=b --api-tls=c": "need host names",
@@ -60,7 +60,7 @@ func TestInitSecretsDoesOnlyWhatItsFlagsName(t *testing.T) {
 	} {
 		kinds, stderr := initSecretsWithoutPermissions(t, flags)
 		require.Equal(t, len(want), strings.Count(stderr, "(get "), stderr)
-		require.NotContains(t, stderr, "no Secrets wanted", flags)
+		require.NotContains(t, stderr, "no Secrets requested", flags)
 		require.Equal(t, want, kinds, flags)
 	}
 }

@@ -71,5 +71,5 @@ func TestStartCanBeRetriedForALateHostName(t *testing.T) {
 func TestStartCanBeRetriedAfterABeaconNodeMismatch(t *testing.T) {
 	t.Parallel()
 	flags, _ := flagsOf(t, "--network", "custom", "--beacon-api", minimalBeaconNode(t).URL, "--chain-id", "5")
-	requireRestart(t, flags, "but the beacon node answers")
+	requireRestart(t, flags, "but the beacon node reports")
 }

@@ -37,17 +37,17 @@ func (o *listenOptions) bind(f *pflag.FlagSet) {
 	f.StringVar(&o.raftAdvertise, "advertise-raft", "",
 		"HOST:PORT at which other members reach this node (default: --raft-addr)")
 	f.StringSliceVar(&o.peers, "peers", nil,
-		"founding members, NAME=HOST:PORT,…; "+
-			"nodes that continue the series (ks-3 after ks-2) join automatically (required)")
+		"initial members, as NAME=HOST:PORT,…; "+
+			"nodes that continue the numbering (ks-3 after ks-2) join automatically (required)")
 	f.BoolVar(&o.invited, "invited", false,
-		"never bootstrap a cluster, and let an operator add this node (keysteward cluster join) "+
-			"even if it is in its own --peers")
+		"never bootstrap a cluster; wait until an operator adds this node with keysteward cluster join, "+
+			"even if the node is in its own --peers")
 	f.BoolVar(&o.forwardToLeader, "forward-to-leader", false,
 		"make a follower forward API requests to the leader instead of redirecting them, "+
 			"for use behind a load balancer")
 	f.IntVar(&o.maxConnections, "max-connections", httpserver.DefaultMaxConnections,
-		"maximum open connections of the API, and again of the signer; "+
-			"the longest idle one is closed first; if none is idle, new ones are rejected")
+		"maximum open connections, counted separately for the API and the signer; "+
+			"at the limit, the longest idle connection is closed, or the new one is rejected if none is idle")
 }
 
 func (o *listenOptions) check() error {
@@ -102,7 +102,7 @@ var errNotAPeer = errors.New("--peers does not include this node")
 func (o *listenOptions) initialMembers(name string) ([]membership.Peer, error) {
 	if len(o.peers) == 0 {
 		return nil, fmt.Errorf(
-			"--peers is required: NAME=HOST:PORT of every founding member, --peers %s=%s for a cluster of one",
+			"--peers is required: give NAME=HOST:PORT of every initial member, or --peers %s=%s for a single node",
 			name, o.raftAddr)
 	}
 	peers, err := membership.ParsePeers(o.peers)
@@ -119,8 +119,8 @@ func (o *listenOptions) initialMembers(name string) ([]membership.Peer, error) {
 		}
 	}
 	if !o.invited && !membership.PatternOf(peers).Matches(self) {
-		return nil, fmt.Errorf("%w: %s at %s does not match their pattern (name-N); add it to --peers, "+
-			"or set --invited and let an operator add it", errNotAPeer, self.Name, self.Raft)
+		return nil, fmt.Errorf("%w: %s at %s does not match the pattern of their names (name-N); "+
+			"add it to --peers, or set --invited and let an operator add it", errNotAPeer, self.Name, self.Raft)
 	}
 	return peers, nil
 }

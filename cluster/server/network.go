@@ -120,11 +120,11 @@ func (o *depositOptions) customGenesisTime() uint64 {
 func (o *depositOptions) beaconChain() (*validators.Chain, error) {
 	c := &validators.Chain{SecondsPerSlot: o.secondsPerSlot, SlotsPerEpoch: o.slotsPerEpoch}
 	if c.SecondsPerSlot < 1 || c.SlotsPerEpoch < 1 {
-		return nil, fmt.Errorf("--seconds-per-slot %d, --slots-per-epoch %d: at least 1",
+		return nil, fmt.Errorf("--seconds-per-slot %d, --slots-per-epoch %d: expected at least 1",
 			c.SecondsPerSlot, c.SlotsPerEpoch)
 	}
 	if o.preset != "" && o.preset != "mainnet" && o.preset != presetMinimal {
-		return nil, fmt.Errorf("--preset %q: expected mainnet, which has the sizes of Gnosis Chain too, or minimal",
+		return nil, fmt.Errorf("--preset %q: expected mainnet or minimal; for Gnosis Chain, use mainnet",
 			o.preset)
 	}
 	if o.network == "" || o.network == networkCustom {
@@ -195,8 +195,8 @@ func (o *options) learnNetwork(ctx context.Context) error {
 		return err
 	}
 	if o.needsNetworkParameters() {
-		return errors.New("the beacon node does not name all parameters of the custom network: " +
-			"check --beacon-api, or give them as flags")
+		return errors.New("the beacon node does not report all parameters of the custom network: " +
+			"check --beacon-api, or set the parameters with flags")
 	}
 	return nil
 }
@@ -242,7 +242,8 @@ func (o *depositOptions) compareNetwork(answers map[string]string) (err error) {
 	for _, name := range slices.Sorted(maps.Keys(answers)) {
 		if f := o.flags.Lookup(name); f != nil && f.Changed && normalize(f.Value.String()) != normalize(answers[name]) {
 			err = errors.Join(err,
-				fmt.Errorf("--%s is %s, but the beacon node answers %q: omit the flag, or correct it or --beacon-api",
+				fmt.Errorf(
+					"--%s is %s, but the beacon node reports %q: omit or correct the flag, or check --beacon-api",
 					name, f.Value, answers[name]))
 		}
 	}
@@ -319,7 +320,7 @@ func (c *networkCache) syncGenesisTime(ctx context.Context, view func() *fsm.Vie
 		}
 		c.values["genesis-time"] = recorded
 		if err := c.write(); err != nil {
-			log.Warn("recorded genesis time not stored", "error", err)
+			log.Warn("cannot store recorded genesis time", "error", err)
 		}
 	}
 }
@@ -359,7 +360,7 @@ func (c *components) checkChain(view *fsm.View) error {
 	if !view.Contradicts(c.learnedNetwork) {
 		return nil
 	}
-	return fmt.Errorf("this node runs with %s from a beacon node's earlier answer, but the data has %s; "+
+	return fmt.Errorf("this node uses %s, which a beacon node reported earlier, but the data has %s; "+
 		"see \"A member has another network\" in the runbook",
 		fsm.DescribeNetwork(c.learnedNetwork), fsm.DescribeNetwork(view.Network()))
 }

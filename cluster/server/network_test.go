@@ -64,7 +64,7 @@ func TestCustomNetworkComesFromTheBeaconNode(t *testing.T) {
 		"0x00000000219ab540356cbb839cbe05303d7705fa", "--fork-version", "10000038"))
 
 	_, err := learn("--slots-per-epoch", "32")
-	require.ErrorContains(t, err, `--slots-per-epoch is 32, but the beacon node answers "6"`)
+	require.ErrorContains(t, err, `--slots-per-epoch is 32, but the beacon node reports "6"`)
 
 	node.Close()
 	requireLearned(learn())
@@ -157,7 +157,7 @@ func TestChainResetStopsTheClusterUntilSetNetwork(t *testing.T) {
 				s.await(http.MethodGet, api+"/v1/attention", "", "If only the genesis time differs, restart it")
 				status, text = s.call(s.admin, http.MethodPost, api+"/v1/allocations", allocation)
 				require.Equal(t, http.StatusServiceUnavailable, status, text)
-				require.Contains(t, text, "runs with chain ID 32382")
+				require.Contains(t, text, "uses chain ID 32382")
 			}
 			s.await(http.MethodGet, api+"/readyz", "", `"ready":true`)
 			s.stop()

@@ -28,13 +28,15 @@ type nodeOptions struct {
 func (o *nodeOptions) bind(f *pflag.FlagSet) {
 	o.hostName, _ = os.Hostname()
 	f.StringVar(&o.name, "name", o.hostName,
-		"node name; the node ID is derived from it once (default: the host's name)")
+		"node name, from which the node ID is derived at the first start (default: the host name)")
 	// The default is hidden, so that the help text is the same on every machine.
 	f.Lookup("name").DefValue = ""
 	f.StringVar(&o.dataDir, "data-dir", "", "folder for the log, snapshots and the node ID (required)")
 	f.DurationVar(&o.heartbeat, "heartbeat-timeout", node.DefaultHeartbeatTimeout,
-		"time without contact to the leader before an election, and that a leader waits for its disk")
-	f.DurationVar(&o.election, "election-timeout", 0, "time before a candidate retries (default: --heartbeat-timeout)")
+		"time without contact to the leader before a node starts an election; "+
+			"also the maximum time that a leader waits for its disk")
+	f.DurationVar(&o.election, "election-timeout", 0,
+		"time before a candidate retries an election (default: --heartbeat-timeout)")
 	f.DurationVar(&o.lease, "lease-timeout", 0,
 		"time without a quorum after which a leader steps down; at most --heartbeat-timeout (default: the same)")
 	f.DurationVar(&o.shutdown, "shutdown-timeout", 10*time.Second,
@@ -43,23 +45,23 @@ func (o *nodeOptions) bind(f *pflag.FlagSet) {
 	f.Var(&o.minFreeDisk, "min-free-disk",
 		"free space in --data-dir below which the node is not ready and transfers leadership, such as 256Mi "+
 			"(default: 256Mi, or 5 % of the disk if that is less; 0: disabled)")
-	f.IntVar(&o.snapshotsKept, "snapshots-kept", node.DefaultSnapshotsKept, "snapshots to keep in --data-dir")
+	f.IntVar(&o.snapshotsKept, "snapshots-kept", node.DefaultSnapshotsKept, "number of snapshots to keep in --data-dir")
 	f.Uint32Var(&o.maxFeatureLevel, "max-feature-level", 0,
-		"highest feature level to which this node raises the cluster, "+
-			"so that an upgrade can be taken back; set it on all members (0: no limit)")
+		"highest feature level to which this node raises the cluster, so that an upgrade can be rolled back; "+
+			"set it on all members (0: no limit)")
 }
 
 func (o *nodeOptions) checkElections() error {
 	const shortest = 5 * time.Millisecond // hashicorp/raft accepts nothing shorter.
 	switch {
 	case o.heartbeat != 0 && o.heartbeat < shortest:
-		return fmt.Errorf("--heartbeat-timeout %v: at least %v", o.heartbeat, shortest)
+		return fmt.Errorf("--heartbeat-timeout %v: expected at least %v", o.heartbeat, shortest)
 	case o.lease != 0 && o.lease < shortest:
-		return fmt.Errorf("--lease-timeout %v: at least %v", o.lease, shortest)
+		return fmt.Errorf("--lease-timeout %v: expected at least %v", o.lease, shortest)
 	case o.lease > o.heartbeat:
-		return fmt.Errorf("--lease-timeout %v: at most --heartbeat-timeout, %v", o.lease, o.heartbeat)
+		return fmt.Errorf("--lease-timeout %v: expected at most --heartbeat-timeout, %v", o.lease, o.heartbeat)
 	case o.election != 0 && o.election < o.heartbeat:
-		return fmt.Errorf("--election-timeout %v: at least --heartbeat-timeout, %v", o.election, o.heartbeat)
+		return fmt.Errorf("--election-timeout %v: expected at least --heartbeat-timeout, %v", o.election, o.heartbeat)
 	}
 	return nil
 }

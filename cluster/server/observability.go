@@ -31,8 +31,8 @@ type observabilityOptions struct {
 }
 
 func (o *observabilityOptions) bind(f *pflag.FlagSet) {
-	f.StringVar(&o.logFormat, "log-format", "text", "text or json")
-	f.StringVar(&o.logLevel, "log-level", "info", "debug, info, warn or error")
+	f.StringVar(&o.logFormat, "log-format", "text", "log format: text or json")
+	f.StringVar(&o.logLevel, "log-level", "info", "log level: debug, info, warn or error")
 	f.StringVar(&o.requests, "log-requests", "debug", "log level of requests and their commands: debug or info")
 	f.StringVar(&o.otlp, "otlp-endpoint", "",
 		"OTLP/HTTP receiver of traces, such as http://127.0.0.1:4318; "+

@@ -65,25 +65,26 @@ func (o *options) flagTopics() []flagTopic {
 		{"Deposits", o.deposits.bind},
 		{"Validator status", func(f *pflag.FlagSet) {
 			f.Var(&o.beaconAPI, "beacon-api",
-				"URL of a beacon node; repeat for failover and --confirm-attestations; "+
-					"it knows earlier deposits and duties, submits voluntary exits, "+
-					"and exited, slashed and withdrawn validators are retired (needs --network)")
+				"URL of a beacon node, used to read earlier deposits and duties, submit voluntary exits, "+
+					"and retire exited, slashed and withdrawn validators; "+
+					"repeat for failover and --confirm-attestations (needs --network)")
 			f.StringVar(&o.beaconHeadersFile, "beacon-api-headers-file", "",
 				"file with HTTP headers for --beacon-api"+headersHelp)
 			f.Uint32Var(&o.maxExitsPerDay, "max-exits-per-day", 0,
-				"maximum validators of each pool whose exit is signed, submitted or requested "+
-					"within 24 hours of cluster time; others are refused (0: no limit)")
+				"maximum exits per pool that are signed, submitted or requested within 24 hours of cluster time, "+
+					"counted by validator; further exits are refused (0: no limit)")
 		}},
 		{"Remote signer", o.signer.bind},
 		{"Logical clouds", func(f *pflag.FlagSet) {
 			f.StringVar(&o.logicalClouds, "logical-clouds", "on",
-				"off: refuse all requests for logical clouds, "+
-					"and neither apply nor renew existing ones. Same on all nodes")
+				"on or off; with off, requests for logical clouds are refused, "+
+					"and existing clouds are neither applied nor renewed; set the same value on all nodes")
 		}},
 		{"Logs, traces and profiles", o.observability.bind},
 		{"Audit", func(f *pflag.FlagSet) {
 			f.StringVar(&o.auditFile, "audit-file", "",
-				"file to which every audit record is appended as a JSON line; one per node; -: standard output")
+				"file to which every audit record is appended as a JSON line, or - for standard output; "+
+					"each node needs its own")
 		}},
 		{"Scheduled backups", o.backup.bind},
 	}
@@ -196,8 +197,8 @@ func (o *options) checkChain() error {
 		return err
 	}
 	if chain == nil {
-		return errors.New("--signer-addr needs --network, and for a custom one --beacon-api, or --genesis-time and " +
-			"--genesis-validators-root: slashing protection depends on the chain's clock")
+		return errors.New("--signer-addr needs --network, because slashing protection depends on the chain's clock; " +
+			"a custom network also needs --beacon-api, or --genesis-time and --genesis-validators-root")
 	}
 	_, err = o.deposits.genesisForkVersion()
 	return err
@@ -207,15 +208,15 @@ func (o *options) checkChain() error {
 func (o *options) checkNumbers() error {
 	switch {
 	case o.listen.maxConnections < 1:
-		return fmt.Errorf("--max-connections %d: at least 1", o.listen.maxConnections)
+		return fmt.Errorf("--max-connections %d: expected at least 1", o.listen.maxConnections)
 	case o.node.snapshotsKept < 1:
-		return fmt.Errorf("--snapshots-kept %d: at least 1", o.node.snapshotsKept)
+		return fmt.Errorf("--snapshots-kept %d: expected at least 1", o.node.snapshotsKept)
 	case o.node.drain < 0:
 		return fmt.Errorf("--drain %v: must not be negative", o.node.drain)
 	case o.callers.maxKeysPerPod < 1:
-		return fmt.Errorf("--max-keys-per-pod %d: at least 1", o.callers.maxKeysPerPod)
+		return fmt.Errorf("--max-keys-per-pod %d: expected at least 1", o.callers.maxKeysPerPod)
 	case o.callers.maxKeysPerPod > fsm.MaxKeysPerPod:
-		return fmt.Errorf("--max-keys-per-pod %d: at most %d", o.callers.maxKeysPerPod, fsm.MaxKeysPerPod)
+		return fmt.Errorf("--max-keys-per-pod %d: expected at most %d", o.callers.maxKeysPerPod, fsm.MaxKeysPerPod)
 	}
 	return nil
 }
@@ -237,8 +238,8 @@ func (o *options) warnOfRiskyFlags(log *slog.Logger) {
 		log.Warn("--bls-withdrawal can lose the stake", "reason", validator.BLSWarning)
 	}
 	if o.callers.tokenHashes == "" && o.tls.api.CA == "" {
-		log.Warn("only tokens from the cluster state are accepted; " +
-			"a new cluster has none: set --token-hashes or --tls-client-ca")
+		log.Warn("only tokens stored in the cluster are accepted, and a new cluster has none: " +
+			"set --token-hashes or --tls-client-ca")
 	}
 	if len(o.callers.pods) > 0 && len(o.deposits.rpc) > 0 && !o.deposits.disabled() && o.deposits.maxPerDay == 0 {
 		log.Warn("no daily deposit limit for pods: set --max-deposits-per-day", "pods", o.callers.pods)

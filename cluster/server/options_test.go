@@ -103,7 +103,7 @@ func TestServerRejectsInvalidFlags(t *testing.T) {
 		"short rest":             {[]string{"--rest-after-proof", "1s"}, "--rest-after-proof 1s"},
 		"negative rest":          {[]string{"--rest-after-proof", "-1s"}, "--rest-after-proof -1s"},
 		"no keys per pod":        {[]string{"--max-keys-per-pod", "0"}, "--max-keys-per-pod 0"},
-		"too many keys per pod":  {[]string{"--max-keys-per-pod", "99999999"}, "--max-keys-per-pod 99999999: at most"},
+		"too many keys per pod":  {[]string{"--max-keys-per-pod", "99999999"}, "99999999: expected at most"},
 		"witness":                {[]string{"--witness", "nobody"}, "--witness"},
 		"witness without one":    {[]string{"--witness", "kubernetes"}, "--witness kubernetes needs --kubernetes"},
 		"namespaces of nobody":   {[]string{"--allowed-namespaces", "a"}, "--allowed-namespaces needs --kubernetes"},
@@ -111,7 +111,7 @@ func TestServerRejectsInvalidFlags(t *testing.T) {
 			[]string{"--kubernetes", "in-cluster", "--pods", "a/b", "--allowed-namespaces", "a,b/c"},
 			`--allowed-namespaces "b/c"`,
 		},
-		"short heartbeat":     {[]string{"--heartbeat-timeout", "1ms"}, "--heartbeat-timeout 1ms: at least"},
+		"short heartbeat":     {[]string{"--heartbeat-timeout", "1ms"}, "--heartbeat-timeout 1ms: expected at least"},
 		"lease":               {[]string{"--lease-timeout", "1h"}, "--lease-timeout"},
 		"negative drain":      {[]string{"--drain", "-1s"}, "--drain -1s"},
 		"free space":          {[]string{"--min-free-disk", "much"}, "expected a size such as 256Mi"},
@@ -135,7 +135,7 @@ func TestServerRejectsInvalidFlags(t *testing.T) {
 		},
 		"any pod": {
 			[]string{"--kubernetes", "in-cluster"},
-			"--kubernetes needs --pods: which pods may request keys",
+			"--kubernetes needs --pods, which lists the pods",
 		},
 		"pods of nobody": {[]string{"--pods", "a/b"}, "--pods needs --kubernetes"},
 		"pods malformed": {
@@ -262,9 +262,9 @@ func TestNodeBesideInitialMembersContinuesTheirSeries(t *testing.T) {
 	}{
 		"a founder":         {"ks-1", "ks-1.p:1", ""},
 		"a further one":     {"ks-4", "ks-4.p:1", ""},
-		"at another place":  {"ks-4", "ks-4.q:1", "ks-4 at ks-4.q:1 does not match their pattern (name-N)"},
+		"at another place":  {"ks-4", "ks-4.q:1", "ks-4 at ks-4.q:1 does not match the pattern of their names"},
 		"of another kind":   {"other", "other.p:1", "--peers does not include this node: other at"},
-		"where it listens":  {"ks-4", "", "ks-4 at 127.0.0.1:8300 does not match their pattern"},
+		"where it listens":  {"ks-4", "", "ks-4 at 127.0.0.1:8300 does not match the pattern"},
 		"ordinal of no one": {"ks-04", "ks-04.p:1", "does not include this node"},
 	} {
 		t.Run(name, func(t *testing.T) {

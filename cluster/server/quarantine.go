@@ -35,23 +35,24 @@ type quarantineOptions struct {
 
 func (o *quarantineOptions) bind(f *pflag.FlagSet) {
 	f.StringVar(&o.witness, "witness", validators.WitnessOperator,
-		"source of proof that a pod terminated: "+
-			"kubernetes (needs --kubernetes; operators can also confirm), operator, or none (a release is proof)")
+		"source of proof that a pod terminated: kubernetes (needs --kubernetes; "+
+			"operators can also confirm), operator, or none (releasing the keys counts as proof)")
 	f.DurationVar(&o.quarantineAfterProof, "rest-after-proof", defaultQuarantine,
-		"quarantine after proof of termination, in cluster time; shorter than the default only on a custom network")
+		"length of the quarantine after proof of termination, in cluster time; "+
+			"can be shorter than the default only on a custom network")
 	f.DurationVar(&o.leaseDuration, "lease-duration", 0,
-		"cluster time until an unrenewed lease expires; signing stops at half of it; "+
-			"at least 3m except on a custom network. Same on all nodes (0: no leases)")
+		"cluster time after which a lease expires unless it is renewed; signing stops after half that time; "+
+			"at least 3m except on a custom network; set the same value on all nodes (0: no leases)")
 }
 
 func (o *quarantineOptions) checkTimes(customNetwork bool) error {
 	switch {
 	case o.quarantineAfterProof < 0, o.quarantineAfterProof < defaultQuarantine && !customNetwork:
-		return fmt.Errorf("--rest-after-proof %v: at least %v except on a custom network",
+		return fmt.Errorf("--rest-after-proof %v: expected at least %v, except on a custom network",
 			o.quarantineAfterProof, defaultQuarantine)
 	case o.leaseDuration < 0, o.leaseDuration%time.Millisecond != 0,
 		o.leaseDuration != 0 && o.leaseDuration < minLease && !customNetwork:
-		return fmt.Errorf("--lease-duration %v: 0, or at least %v except on a custom network",
+		return fmt.Errorf("--lease-duration %v: expected 0, or at least %v except on a custom network",
 			o.leaseDuration, minLease)
 	}
 	return nil
@@ -63,7 +64,7 @@ func (o *quarantineOptions) checkWitness(kubernetes string) error {
 		return nil
 	case validators.WitnessKubernetes:
 		if kubernetes == "" {
-			return fmt.Errorf("--witness %s needs --kubernetes: where to watch pods", o.witness)
+			return fmt.Errorf("--witness %s needs --kubernetes to watch pods", o.witness)
 		}
 		return nil
 	}

@@ -31,7 +31,7 @@ func (c *components) clockNote() node.Check {
 	case err != nil:
 		return node.Check{Name: "clock", Detail: err.Error()}
 	case !clock.Decided():
-		return node.Check{Name: "clock", OK: true, Detail: "neither confirmed nor outvoted by other members"}
+		return node.Check{Name: "clock", OK: true, Detail: "neither confirmed nor contradicted by other members"}
 	}
 	return node.Check{Name: "clock", OK: true, Detail: "agrees with the cluster"}
 }
@@ -39,7 +39,7 @@ func (c *components) clockNote() node.Check {
 func (c *components) clockMetric() prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "keysteward_clock_offset_seconds",
-		Help: "How far this node's wall clock is ahead of the time on which the voters agree.",
+		Help: "Offset of this node's wall clock from the time on which the voters agree; positive if it is ahead.",
 	}, func() float64 { return c.node.WallClock().Offset().Seconds() })
 }
 
@@ -75,7 +75,7 @@ func (c *components) hangMetrics() []prometheus.Collector {
 		}, func() float64 { return float64(c.logQueue.Dropped()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "keysteward_file_reloads_hanging",
-			Help: "Checks for changed certificates, tokens or settings that wait for the file system.",
+			Help: "Checks for changed certificates, tokens or settings that are blocked by the file system.",
 		}, func() float64 { return float64(reload.Hanging()) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "keysteward_dns_fallbacks_total",

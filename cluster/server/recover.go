@@ -22,6 +22,42 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
+const recoverHelp = `Recover a cluster from the data folder of one stopped node, which becomes its only member.
+
+Use this command only in these cases:
+
+  - So many disks are permanently lost that the remaining nodes are not a majority. If a
+    majority of the disks still exists, start those nodes instead: then no data is lost.
+  - You must start from volume snapshots or other copies of data folders. This is the only
+    safe way: a copy that is started directly does not know what was signed after it was
+    made, and validators are slashed. A folder that is marked as an outdated copy is
+    accepted, and the mark is removed.
+
+WARNING: every change after the node's last log entry is lost, even if it was acknowledged.
+This includes key assignments, signed deposits and token revocations. The effect is the
+same as restoring a backup from the time of that entry.
+
+Steps:
+
+ 1. Stop ALL nodes and prevent them from starting: with their old data, the others could
+    form a second cluster. On Kubernetes, scaling down can delete the remaining volumes:
+    follow docs/runbook.md#quorum-loss-on-kubernetes.
+ 2. On each node that still has its disk, run:
+      keysteward cluster recover --data-dir FOLDER --inspect
+    Choose the node whose last entry has the highest term, and among those the highest
+    index. If a backup of the same history has a higher index, restore the backup instead.
+ 3. On the chosen node, run this as the owner of the data folder. Other users, including
+    root, are rejected.
+      keysteward cluster recover --data-dir FOLDER --yes
+    It first copies the data to a subfolder (before-recovery-…).
+ 4. Delete the data folders of ALL other nodes.
+ 5. Start the chosen node, then the others, which join with new IDs.
+ 6. Run "keysteward restore status" and follow its steps. Until you confirm the restore,
+    all keys are quarantined. A wrong confirmation gets validators slashed.
+ 7. When everything works, remove the subfolder before-recovery-….
+
+Exit codes: 0 recovered or inspected; 1 failed, or unchanged without --yes; 2 invalid flag.`
+
 // recoverOptions are the flags of `keysteward cluster recover`.
 type recoverOptions struct {
 	dataDir, advertise string
@@ -33,37 +69,9 @@ type recoverOptions struct {
 func newRecoverCommand() *cobra.Command {
 	var o recoverOptions
 	cmd := &cobra.Command{
-		Use:   "recover --data-dir FOLDER",
-		Short: "Recover from permanent quorum loss with one stopped node",
-		Long: `Make one stopped node the only member of its cluster.
-
-Use this command when so many disks are permanently lost that the rest are not a majority.
-If a majority of the disks still exists, start those nodes instead: then no data is lost.
-It is also the only safe way to start from volume snapshots or other copies of data folders.
-Nodes that start directly from copies forget what was signed since, and validators are slashed.
-
-WARNING: changes that only the lost nodes had are lost, although they were acknowledged: key
-assignments, signed deposits, revoked tokens. The effect is that of restoring a backup from
-the time of the node's last entry.
-
-Steps:
- 1. Stop ALL nodes and prevent them from starting: with their old data, the others could
-    form a second cluster.
- 2. On each node that has its disk: keysteward cluster recover --data-dir FOLDER --inspect
-    Choose the node with the highest last term; if several have it, the highest index.
-    If a backup of the same history has a higher index, restore the backup instead.
- 3. On that node: keysteward cluster recover --data-dir FOLDER --yes
-    Run it as the node's user; other users, including root, are rejected.
- 4. Delete the data folders of ALL other nodes. Start the chosen node, then the others:
-    they join with new IDs.
- 5. The cluster now waits as after a restore: follow keysteward restore status.
- 6. When everything works, remove the subfolder before-recovery-…, into which step 3 has
-    copied the data folder.
-
-For Kubernetes, see "The quorum is lost" in the runbook. For a folder that is marked as an
-outdated copy, see "A node is a copy".
-
-Exit codes: 0 done; 1 failed, or unchanged without --yes; 2 wrong flag.`,
+		Use:     "recover --data-dir FOLDER",
+		Short:   "Recover a cluster that has permanently lost its quorum",
+		Long:    recoverHelp,
 		Example: "  keysteward cluster recover --data-dir /var/lib/keysteward --inspect",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -84,7 +92,7 @@ Exit codes: 0 done; 1 failed, or unchanged without --yes; 2 wrong flag.`,
 		"new HOST:PORT at which other members reach this node (default: unchanged)")
 	f.BoolVar(&o.inspect, "inspect", false, "show the contents of the data folder without changing it")
 	f.BoolVar(&o.yes, "yes", false,
-		"recover; confirm that all other nodes are stopped and never start with their old data again")
+		"recover, and confirm that all other nodes are stopped and will never start with their old data again")
 	_ = cmd.MarkFlagDirname("data-dir")
 	return cmd
 }
@@ -130,7 +138,7 @@ func (o *recoverOptions) show(cmd *cobra.Command, log *slog.Logger) error {
 	showInspection(cmd.OutOrStdout(), found)
 	meta := found.View.Meta()
 	fmt.Fprintf(cmd.OutOrStdout(),
-		"\nWhatever happened after the last entry is lost, including exports and imports. If you have a backup\n"+
+		"\nA recovery loses every change after the last entry, including exports and imports. If you have a backup\n"+
 			"keysteward-%s-TIME-INDEX with an index above %d, restore that instead.\n",
 		backup.Lineage(found.ClusterID, backup.HistoryOf(meta.GetRestore().GetId())), found.LastIndex)
 	if o.inspect {
@@ -177,10 +185,10 @@ func (o *recoverOptions) run(cmd *cobra.Command, log *slog.Logger) error {
 }
 
 const afterRecovery = `
-Acknowledged changes that only the lost nodes had are lost, and cannot be listed. So the cluster
-continues as after restoring a backup: all keys are quarantined, tokens are suspended (except for
-those of --token-hashes; certificates work), and no deposits or key assignments are made until
-you confirm. Once all nodes run, this command prints the next steps:
+Changes that only the lost nodes had stored are lost, even if they were acknowledged, and cannot
+be listed. The cluster therefore continues as after a restore: all keys are quarantined, tokens
+are suspended, and no deposits or key assignments are made until you confirm. Certificates and
+the tokens of --token-hashes still work. Once all nodes run, this command prints the next steps:
   keysteward restore status
 `
 
@@ -213,7 +221,7 @@ func showInspection(w io.Writer, i node.Inspection) {
 	row("node", "%s", i.NodeID)
 	row("cluster", "%s", i.ClusterID)
 	if i.OutdatedCopy {
-		row("outdated copy", "its original was seen running, and may have newer data: prefer that folder")
+		row("outdated copy", "the original was seen running and may have newer data: prefer the original's folder")
 	}
 	row("last entry", "term %d, index %d", i.LastTerm, i.LastIndex)
 	if !i.LastAt.IsZero() {

@@ -6,7 +6,7 @@ import (
 	"github.com/keysteward/keysteward/node/outside"
 )
 
-const headersHelp = `, one "Name: value" per line; with several hosts, each below a line [HOST]`
+const headersHelp = ", one \"Name: value\" per line; with several hosts, put a line [HOST] above the headers of each"
 
 // openServices reads the files with HTTP headers for the execution clients and the beacon nodes.
 func (o *options) openServices(log *slog.Logger) (err error) {

@@ -28,17 +28,17 @@ type signerOptions struct {
 
 func (o *signerOptions) bind(f *pflag.FlagSet) {
 	f.StringVar(&o.addr, "signer-addr", "",
-		"listen address of the remote signer (Web3Signer's API) for validator clients; "+
-			"uses --tls-cert, and needs it unless this is a loopback address; needs --network")
+		"listen address of the remote signer (Web3Signer API) for validator clients; "+
+			"uses --tls-cert, which is required except on a loopback address (needs --network)")
 	f.BoolVar(&o.operations, "signer-operations", false,
-		"let callers of the remote signer that name no pod "+
-			"have exits signed (operators and admins) and deposits (admins)")
+		"let the remote signer sign exits for operators and admins, and deposits for admins, "+
+			"if the request names no pod")
 	f.IntVar(&o.confirmAttestations, "confirm-attestations", 0,
-		"number of beacon nodes that must see an attestation's source and target before it is signed; "+
-			"a majority of those in --beacon-api (0: no check)")
+		"number of beacon nodes that must confirm an attestation's source and target before it is signed; "+
+			"must be a majority of those in --beacon-api (0: no check)")
 	f.StringVar(&o.confirmMode, "confirm-mode", string(beacon.Enforce),
-		"what happens to an attestation that too few beacon nodes confirm: warn (signed), "+
-			"enforce (refused if one disagrees, signed if the others are silent) or strict (refused)")
+		"action if too few beacon nodes confirm an attestation: warn (sign it), enforce "+
+			"(refuse it if a beacon node disagrees, sign it if the others are silent) or strict (refuse it)")
 }
 
 func (o *signerOptions) confirmation() beacon.Confirmation {
@@ -52,7 +52,8 @@ func (o *signerOptions) checkConfirmation(beaconAPI urlList) error {
 	case o.confirmAttestations == 0:
 		return nil
 	case o.addr == "":
-		return errors.New("--confirm-attestations needs --signer-addr: pods with keystores sign without the cluster")
+		return errors.New(
+			"--confirm-attestations needs --signer-addr: only attestations that the remote signer signs can be checked")
 	case beaconAPI == "":
 		return errors.New("--confirm-attestations needs --beacon-api, once for each beacon node")
 	}

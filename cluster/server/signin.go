@@ -35,7 +35,7 @@ func (o *signInOptions) bind(f *pflag.FlagSet) {
 		"time after which a person must sign in again, 1m to 24h")
 	f.StringVar(&o.oidc.Issuer, "oidc-issuer", "",
 		"issuer URL of an OpenID Connect provider (needs --oidc-client-id, --oidc-redirect-url and --oidc-roles)")
-	f.StringVar(&o.oidc.ClientID, "oidc-client-id", "", "ID of this cluster's client at the provider")
+	f.StringVar(&o.oidc.ClientID, "oidc-client-id", "", "client ID of this cluster at the provider")
 	f.StringVar(&o.secretFile, "oidc-client-secret-file", "",
 		"file with the client's secret (default: a public client)")
 	f.StringVar(&o.oidc.RedirectURL, "oidc-redirect-url", "",
@@ -46,12 +46,12 @@ func (o *signInOptions) bind(f *pflag.FlagSet) {
 	f.StringVar(&o.oidc.GroupsClaim, "oidc-groups-claim", "groups",
 		"claim of the ID token that lists the user's groups")
 	f.StringSliceVar(&o.oidc.EmailDomains, "oidc-email-domains", nil,
-		"domains whose addresses count as verified if the provider does not say so; "+
-			"users must be unable to choose such an address")
+		"email domains to treat as verified if the provider does not report verification; "+
+			"users must be unable to choose an address in these domains")
 	f.StringVar(&o.oidc.Contact, "oidc-contact", "",
-		"whom people without access should ask, such as platform@example.org; anyone can read it")
+		"contact for people without access, such as platform@example.org; anyone can read it")
 	f.StringVar(&o.oidc.DownloadURL, "oidc-download-url", "",
-		"https URL at which people who sign in get the program keysteward (default: the project's releases)")
+		"https URL from which people who sign in can download keysteward (default: the project's releases)")
 	f.StringVar(&o.tokenHint, "token-hint", "",
 		"sentence on the sign-in page that says where to get an access token; anyone can read it")
 	f.StringVar(&o.caFile, "oidc-ca-file", "", "PEM file with the provider's CAs (default: those of the system)")

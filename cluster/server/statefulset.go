@@ -38,7 +38,7 @@ func (o *statefulSetOptions) bind(f *pflag.FlagSet) {
 
 func (o *statefulSetOptions) check(kubernetes string) error {
 	if o.name != "" && kubernetes == "" {
-		return errors.New("--statefulset needs --kubernetes, where its replicas are read")
+		return errors.New("--statefulset needs --kubernetes to read the number of replicas")
 	}
 	for flag, value := range map[string]string{"statefulset": o.name, "pod": o.pod} {
 		namespace, name, ok := strings.Cut(value, "/")

@@ -30,7 +30,7 @@ func (t *tlsOptions) bind(f *pflag.FlagSet) {
 		"CAs of client certificates (PEM); without it, callers can only use tokens")
 	f.StringVar(&t.raft.Cert, "raft-tls-cert", "",
 		"certificate chain for connections between members (PEM); "+
-			"for server and client authentication, and for the host of --advertise-raft")
+			"must be valid for server and client authentication, and for the host of --advertise-raft")
 	f.StringVar(&t.raft.Key, "raft-tls-key", "",
 		"private key of --raft-tls-cert (PEM); must not be accessible to all users")
 	f.StringVar(&t.raft.CA, "raft-tls-ca", "", "CAs that issue certificates to members and to no other party (PEM)")
@@ -150,9 +150,8 @@ func (c certificates) registerMetrics(r prometheus.Registerer) error {
 func (c certificates) checkCAs() error {
 	if c.api != nil && c.raft != nil {
 		if callers, members := c.raft.Covers(c.api); callers != nil {
-			return fmt.Errorf("a caller's certificate can make a member, "+
-				"because %s in --raft-tls-ca covers %s in --tls-client-ca: "+
-				"put only the members' own intermediate or CA into --raft-tls-ca",
+			return fmt.Errorf("an API client's certificate can authenticate as a member, because %s in --raft-tls-ca "+
+				"covers %s in --tls-client-ca: put only the members' own intermediate or CA into --raft-tls-ca",
 				members.Subject, callers.Subject)
 		}
 	}

@@ -340,7 +340,7 @@ func (s *Shipper) logFailure(err error) {
 	s.metrics.errors.Inc()
 	text := err.Error()
 	if s.failure.Swap(&text) == nil {
-		s.log.Error("cannot write audit file: the cluster keeps a limited number of records",
+		s.log.Error("cannot write audit file: records are lost if the cluster drops them first",
 			"file", s.cfg.Path, "error", err)
 	}
 }

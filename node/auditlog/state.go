@@ -29,7 +29,7 @@ func readState(path string) (h audit.Head, restores uint64, err error) {
 		restores, err = strconv.ParseUint(number, 10, 64)
 	}
 	if err != nil {
-		return h, 0, fmt.Errorf("position in the audit file: %s: %w: delete that file to start again", path, err)
+		return h, 0, fmt.Errorf("invalid audit position file %s: %w: delete that file to start again", path, err)
 	}
 	return h, restores, nil
 }

@@ -129,7 +129,7 @@ func (w *clusterWorker) checkUsable(
 	}
 	err = w.checkCredential(ctx, c, r, before)
 	if why := c.logins.endpointProblem.Load(); why != nil {
-		r.Notes = append(r.Notes, "no login was tested at "+c.userEndpoint+", so try a user's kubeconfig: "+*why)
+		r.Notes = append(r.Notes, "could not test a login at "+c.userEndpoint+", so try a user's kubeconfig: "+*why)
 	}
 	return err
 }
@@ -163,7 +163,8 @@ func (w *clusterWorker) checkCredential(
 		return err
 	}
 	r.Credential = fsmpb.UserCredential_USER_CREDENTIAL_TOKEN
-	r.Notes = append(r.Notes, "users need service-account tokens, which kubeconfig get --exec renews")
+	r.Notes = append(r.Notes,
+		"users get service account tokens instead; a kubeconfig from keysteward kubeconfig get --exec renews them")
 	return nil
 }
 

@@ -234,7 +234,8 @@ func (d *driftCheck) isNewer(id objectID, o metav1.Object) bool {
 	if generationOf(o) <= d.maxGeneration {
 		return false
 	}
-	d.worker.log.Warn("skipped: created by a newer cluster state", "object", id.String(), "generation", generationOf(o))
+	d.worker.log.Warn(
+		"skipping object that is newer than the cluster state", "object", id.String(), "generation", generationOf(o))
 	d.worker.controller.metrics.driftObjects.WithLabelValues("left-alone").Inc()
 	return true
 }

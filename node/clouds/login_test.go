@@ -109,7 +109,7 @@ func testUserEndpoint(t *testing.T, s *scene) {
 	closed.Close()
 	r = check(gateway, closed.URL)
 	require.Empty(t, r.Problems)
-	require.Contains(t, strings.Join(r.Notes, " "), "no login was tested")
+	require.Contains(t, strings.Join(r.Notes, " "), "could not test a login")
 
 	r = check(gateway, s.kube[0].Admin.Host)
 	require.Equal(t, fsmpb.UserCredential_USER_CREDENTIAL_CERTIFICATE, r.Credential)

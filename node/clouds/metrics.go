@@ -33,7 +33,8 @@ var (
 	descWaits  = gauge.Desc("cloud_waits",
 		"Waiting certificates and objects of logical clouds, by reason, on the leader.", "code")
 	descClusterState = gauge.Desc("kubernetes_cluster_state",
-		"1 for the state of a registered Kubernetes cluster: ready, or why not; on the leader.",
+		"1 for the current state of a registered Kubernetes cluster, on the leader; "+
+			"state is ready or the cause of a failure.",
 		"provider", "cluster", "state")
 	descClusterExpiry = gauge.Desc("kubernetes_cluster_credential_expiry_timestamp_seconds",
 		"Expiry of the registered certificate or token, on the leader.", "provider", "cluster")
@@ -55,12 +56,12 @@ func newMetrics(registry prometheus.Registerer, _ *Controller) (*metrics, error)
 		foreign: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: "keysteward",
 			Name:      "cloud_foreign_requests_total",
-			Help:      "CSRs of other parties under the name of one of ours.",
+			Help:      "CSRs that another party created with the name of a Keysteward CSR.",
 		}),
 		personTokens: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: "keysteward", Name: "cloud_person_tokens_total",
-			Help: "Tokens issued for people who sign in. " +
-				"The audit log has only the first of each person, cloud and session.",
+			Help: "Tokens issued to people who signed in. " +
+				"The audit log records only the first token per person, cloud and session.",
 		}),
 		driftChecks: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "keysteward",

@@ -47,12 +47,12 @@ func (c *Controller) NamespaceFate(
 	switch {
 	case keep && preview.Reason != alreadyDeleting && preview.Reason != doesNotExist:
 		return NamespaceFate{
-			Reason: keptOnRequest + ", which holds unless the unfinished removal has begun to delete it",
+			Reason: keptOnRequest + ", but the unfinished removal may already have begun to delete it",
 		}
 	case err != nil:
 		return NamespaceFate{
 			Deleted: true,
-			Reason:  "only if Keysteward created it, which cannot be read now: " + explain(err).detail,
+			Reason:  "only if Keysteward created it, which cannot be checked now: " + explain(err).detail,
 		}
 	}
 	return preview

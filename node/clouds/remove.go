@@ -80,7 +80,7 @@ func (t *cloudTask) removeAll(ctx context.Context, c *clusterConnection, upTo ui
 	err := t.eachObject(ctx, c, resources,
 		func(id objectID, found *metav1.PartialObjectMetadata, generation uint64) error {
 			if generation > upTo {
-				t.worker.log.Warn("skipped: created by a newer cluster state",
+				t.worker.log.Warn("skipping object that is newer than the cluster state",
 					"object", id.String(), "generation", generation)
 				return nil
 			}

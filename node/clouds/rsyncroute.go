@@ -158,8 +158,8 @@ func (w rsyncRoute) connection() (*clusterConnection, reason) {
 
 func (w rsyncRoute) check(ctx context.Context, r *Report, mover *fsmpb.Caller) error {
 	if mover != nil {
-		r.Notes = append(r.Notes, "through rsync, a rebuilt cluster is not recognized: "+
-			"run keysteward clouds rotate-key for each of its clouds")
+		r.Notes = append(r.Notes, "a rebuilt cluster is not detected through rsync: "+
+			"after a rebuild, run keysteward clouds rotate-key for each of its clouds")
 	}
 	client, err := w.dialRsync(ctx, rsyncOf(w.session.View(), w.key))
 	if err != nil {

@@ -64,7 +64,8 @@ func (w *clusterWorker) unreportedReasons() []*fsmpb.CertificateObservation {
 			w.rowsWithWaitReason[key] = true
 			list = append(list, newObservation(row, kind, why))
 			if why.code != "" && why.code != row.GetCode() {
-				w.log.Warn("logical cloud waits", "certificate", key.String(), "code", why.code, "reason", why.detail)
+				w.log.Warn(
+					"logical cloud is waiting", "certificate", key.String(), "code", why.code, "reason", why.detail)
 			}
 		}
 	}

@@ -74,7 +74,7 @@ func ConfigWithDialer(
 		}
 		first = cmp.Or(first, config)
 		if config.Host != first.Host {
-			return nil, errors.New("the server has changed: restart this node")
+			return nil, errors.New("the address of the API server has changed: restart this node")
 		}
 		config.Dial = redial.New(net.Dialer{Timeout: dialTimeout, KeepAlive: dialTimeout}).DialContext
 		if dial != nil {
@@ -208,7 +208,7 @@ func (r *Reviewer) Review(ctx context.Context, token string) (podtoken.Pod, erro
 	status, err := r.ask(ctx, token)
 	if err != nil {
 		if r.logLimit.Allow() {
-			r.log.Warn("TokenReview failed: pods can only keep what they have", "error", errorText(err))
+			r.log.Warn("TokenReview failed: pods keep their keys, but cannot get new ones", "error", errorText(err))
 		}
 		return podtoken.Pod{}, fmt.Errorf("%w: TokenReview failed: %s", podtoken.ErrUnavailable, errorText(err))
 	}

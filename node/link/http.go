@@ -14,7 +14,7 @@ import (
 // ErrVacant says that no connection to a member at the address could be established. For example,
 // nothing listens there, the attempt timed out, or the listener has no member certificate for the
 // address.
-var ErrVacant = errors.New("no member there")
+var ErrVacant = errors.New("no member answers at this address")
 
 // idleConnections is how many connections to a member stay open. Each concurrent request beyond
 // that number needs a TLS handshake.

@@ -69,7 +69,7 @@ type Link struct {
 	pending []*linkConn
 }
 
-var errNotLoopback = errors.New("members authenticate each other with TLS: without TLS, use a loopback address")
+var errNotLoopback = errors.New("members need TLS to authenticate each other: configure TLS, or use a loopback address")
 
 // Listen opens the port without TLS, which is allowed on loopback addresses only. advertise is the
 // host:port at which other members reach this one. If it is empty, the listening address is used.

@@ -113,13 +113,13 @@ func (g *memberAuth) verifyClient(s tls.ConnectionState) error {
 	})
 	if err != nil {
 		return fmt.Errorf(
-			"%w: certificate of %s, issued by %s, is not valid for the members' certificate authorities: %w",
+			"%w: certificate of %s, issued by %s, cannot be verified with the members' certificate authorities: %w",
 			ErrNotMember, leaf.Subject, leaf.Issuer, err)
 	}
 	addresses := g.addresses()
 	isCertified := func(address string) bool { return validFor(leaf, address) == nil }
 	if !slices.ContainsFunc(addresses, isCertified) && !g.isAllowedHost(leaf) {
-		return fmt.Errorf("%w: certificate of %s is for %s, members are at %s",
+		return fmt.Errorf("%w: certificate of %s is valid for %s, but the members are at %s",
 			ErrNotMember, leaf.Subject, strings.Join(certificateHosts(leaf), ", "), strings.Join(addresses, ", "))
 	}
 	return nil

@@ -116,16 +116,16 @@ func TestInvalidHandshakesAreRefused(t *testing.T) {
 	}{
 		"certificate of the API's CA": {
 			with(apiCA.Pair(t, member, pkitest.Named("n1"))),
-			"issued by CN=API CA, is not valid for the members' certificate authorities",
+			"issued by CN=API CA, cannot be verified with the members' certificate authorities",
 		},
 		"authority of the same name": {
-			with(intermediate.Pair(t, member)), "is not valid for the members' certificate authorities",
+			with(intermediate.Pair(t, member)), "cannot be verified with the members' certificate authorities",
 		},
 		"host of no member": {
 			with(ca.Pair(t, []string{"n9.example"})),
-			"is for n9.example, members are at n1.example:8300, 127.0.0.1:8300",
+			"is valid for n9.example, but the members are at n1.example:8300, 127.0.0.1:8300",
 		},
-		"no host":       {with(ca.Pair(t, nil)), "is for no host"},
+		"no host":       {with(ca.Pair(t, nil)), "is valid for no host"},
 		"expired":       {with(ca.Pair(t, member, pkitest.Expired)), "expired"},
 		"not valid yet": {with(ca.Pair(t, member, pkitest.Early)), "not yet valid"},
 		"for servers only": {
@@ -333,7 +333,7 @@ func TestPossibleMembersAreAccepted(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, accepted.Close())
 		} else {
-			eventually(t, "it is refused", func() bool { return j.Has("is for n8.example, members are at") })
+			eventually(t, "it is refused", func() bool { return j.Has("is valid for n8.example, but the members") })
 		}
 		_ = c.Close()
 		require.NoError(t, from.Close())

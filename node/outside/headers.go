@@ -104,7 +104,7 @@ func (p *headerParser) beginSection(host string) error {
 		}
 	}
 	if len(p.section) == 0 {
-		return fmt.Errorf("no URL has this host: expected %s", p.validSections())
+		return fmt.Errorf("no configured URL has this host: expected %s", p.validSections())
 	}
 	return nil
 }
@@ -129,7 +129,7 @@ func (p *headerParser) addHeader(line string) error {
 	case strings.Contains(value, " #"):
 		return errors.New("the comment would be sent as part of the value: move it to its own line")
 	case len(p.section) == 0:
-		return fmt.Errorf("there are several hosts: say which one gets this header, with a line %s above it",
+		return fmt.Errorf("the URLs have several hosts: name the host for this header in a line %s above it",
 			p.validSections())
 	}
 	for _, service := range p.section {

@@ -46,7 +46,7 @@ func TestInvalidHeadersAreRefusedWithoutQuotingThem(t *testing.T) {
 	t.Parallel()
 	for text, says := range map[string]string{
 		"# QQ":                     "no header",
-		"X-Key: QQ":                "line 1: there are several hosts",
+		"X-Key: QQ":                "line 1: the URLs have several hosts",
 		"[QQ]":                     "expected [a] or [b:1] or [b:2]",
 		"[a]\nQQ":                  "line 2: expected a name",
 		"[a]\nX-Key=QQ:1":          "line 2: expected a name",

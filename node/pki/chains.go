@@ -38,7 +38,8 @@ func (m *Material) checkChainUsage(cfg Config, now time.Time) error {
 
 func forbiddenUse(path string, use x509.ExtKeyUsage) error {
 	return fmt.Errorf(
-		"%w: the extended key usage of a certificate authority of %s allows no %s certificates: use one that does",
+		"%w: a certificate authority of %s has an extended key usage that forbids %s certificates: "+
+			"use another certificate authority",
 		ErrFiles, path, useNames[use])
 }
 

@@ -62,10 +62,10 @@ func TestUsageOfWholeChain(t *testing.T) {
 	servers := root.Intermediate(t, "servers", pkitest.Uses(x509.ExtKeyUsageServerAuth))
 	clients := root.Intermediate(t, "clients", pkitest.Uses(x509.ExtKeyUsageClientAuth))
 	require.ErrorContains(t, openPort(t, true, servers.Intermediate(t, "below"), bundle{root}).Unsuitable(),
-		"no client certificates")
-	require.ErrorContains(t, openPort(t, true, clients, bundle{clients}).Unsuitable(), "no server certificates")
-	require.ErrorContains(t, openPort(t, false, clients, bundle{root}).Unsuitable(), "no server certificates")
-	require.ErrorContains(t, openPort(t, false, root, bundle{servers}).Unsuitable(), "no client certificates")
+		"forbids client certificates")
+	require.ErrorContains(t, openPort(t, true, clients, bundle{clients}).Unsuitable(), "forbids server certificates")
+	require.ErrorContains(t, openPort(t, false, clients, bundle{root}).Unsuitable(), "forbids server certificates")
+	require.ErrorContains(t, openPort(t, false, root, bundle{servers}).Unsuitable(), "forbids client certificates")
 	require.NoError(t, openPort(t, false, servers, bundle{servers, clients}).Unsuitable())
 	require.NoError(t, openPort(t, true, root.Intermediate(t, "members"), bundle{servers, root}).Unsuitable())
 }

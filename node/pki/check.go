@@ -39,7 +39,7 @@ func (m *Material) check(cfg Config, now time.Time) error {
 	}
 	err := m.verifyChain(now, x509.ExtKeyUsageAny)
 	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
-		err = fmt.Errorf("%w: if an intermediate has issued it, append the intermediate's certificate to %s",
+		err = fmt.Errorf("%w: if an intermediate CA issued it, append the intermediate's certificate to %s",
 			err, cfg.Cert)
 	}
 	if err != nil {
@@ -135,10 +135,10 @@ func checkValidAt(c *x509.Certificate, path string, now time.Time) (code, detail
 	switch {
 	case now.Before(c.NotBefore):
 		return codeNotValidYet, fmt.Sprintf(
-			"%s (%s) is not valid before %s, this machine's clock says %s: check the clock",
+			"%s (%s) is not valid before %s, but this machine's clock shows %s: check the clock",
 			path, c.Subject, format.Time(c.NotBefore), format.Time(now))
 	case now.After(c.NotAfter):
-		return codeExpired, fmt.Sprintf("%s (%s) expired at %s, this machine's clock says %s. Renew it: "+
+		return codeExpired, fmt.Sprintf("%s (%s) expired at %s, and this machine's clock shows %s. Renew it: "+
 			"docs/runbook.md#a-certificate-has-expired", path, c.Subject, format.Time(c.NotAfter), format.Time(now))
 	}
 	return codeValid, ""

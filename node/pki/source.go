@@ -196,7 +196,7 @@ func (s *Source) state() (code, detail string) {
 	failure := s.failure
 	s.mu.Unlock()
 	if failure != nil && code != codeExpired && code != codeNotValidYet {
-		return codeNotReplaced, fmt.Sprintf("new files are invalid, the previous ones stay in use: %v", failure)
+		return codeNotReplaced, fmt.Sprintf("the new files are invalid, so the previous ones stay in use: %v", failure)
 	}
 	return code, detail
 }

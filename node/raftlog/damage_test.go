@@ -124,7 +124,7 @@ func TestDamageIsFound(t *testing.T) {
 			op := b.SetDeferred(1+indexBytes, headerBytes+len(l.Data))
 			putEntry(op.Key, op.Value, l)
 			return firstOf(op.Finish(), b.Commit(nil))
-		}), "the one before has term"},
+		}), "the previous entry has term"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

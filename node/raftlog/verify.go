@@ -123,7 +123,7 @@ func (k *verifier) entry(key, value []byte) error {
 	if f.Entries == 0 || l.Index != f.Last+1 {
 		k.contiguousFrom = l.Index
 	} else if l.Term < f.LastTerm {
-		return fmt.Errorf("%w: log entry %d has term %d, the one before has term %d",
+		return fmt.Errorf("%w: log entry %d has term %d, but the previous entry has term %d",
 			ErrDamaged, l.Index, l.Term, f.LastTerm)
 	}
 	if l.Index == k.mark.last {
@@ -178,12 +178,14 @@ func (k *verifier) check() error {
 	case f.Last > want.SnapshotIndex && k.contiguousFrom > want.SnapshotIndex+1:
 		return fmt.Errorf("%w: entries %d to %d are missing", ErrDamaged, want.SnapshotIndex+1, k.contiguousFrom-1)
 	case lost:
-		return fmt.Errorf("%w: it ends with entry %d of term %d, but entry %d of term %d was written",
+		return fmt.Errorf("%w: the log ends with entry %d of term %d, but entry %d of term %d was written",
 			ErrDamaged, f.Last, f.LastTerm, k.mark.last, k.mark.lastTerm)
 	case f.Term < minTerm:
-		return fmt.Errorf("%w: it has term %d, but there was term %d: votes are lost", ErrDamaged, f.Term, minTerm)
+		return fmt.Errorf(
+			"%w: the stored term is %d, but the node had reached term %d: votes are lost", ErrDamaged, f.Term, minTerm)
 	case k.found.VoteTerm > f.Term, k.voted && k.found.VoteTerm == 0, k.found.VoteTerm < k.mark.voteTerm:
-		return fmt.Errorf("%w: it has a vote of term %d and term %d, but the last vote was in term %d",
+		return fmt.Errorf(
+			"%w: the stored vote is from term %d and the stored term is %d, but the last vote was in term %d",
 			ErrDamaged, k.found.VoteTerm, f.Term, k.mark.voteTerm)
 	}
 	return nil

@@ -94,7 +94,7 @@ func (s *Sealer) logUnavailable(ctx context.Context, sealed error, before string
 	case "":
 		s.log.Info("key-encryption keys available again")
 	default:
-		s.log.Warn("key-encryption key unavailable: unsealed until restart", "reason", now)
+		s.log.Warn("key-encryption key unavailable: node stays unsealed until it restarts", "reason", now)
 	}
 	return now
 }

@@ -14,7 +14,7 @@ import (
 // key that the owner of a removed key-encryption key may know.
 func (s *Sealer) SessionKey(view *fsm.View) (key []byte, err error) {
 	if removed := view.RemovedKEKs(); len(removed) > 0 {
-		return nil, fmt.Errorf("%w, and a restore has undone that: %s", ErrRemoved, removed[0])
+		return nil, fmt.Errorf("%w, but a restore brought it back: %s", ErrRemoved, removed[0])
 	}
 	ring, err := s.Keyring(view)
 	if err != nil {

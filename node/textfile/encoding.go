@@ -144,7 +144,7 @@ func (d *decoder) refuse(rest []byte) error {
 	reason := "perhaps it is in an older code page"
 	switch {
 	case d.unit > 1:
-		reason = fmt.Sprintf("its byte-order mark says UTF-%d, and the rest is not", 8*d.unit)
+		reason = fmt.Sprintf("it has a UTF-%d byte-order mark, but its content has another encoding", 8*d.unit)
 	case bytes.IndexByte(rest, 0) >= 0:
 		reason = "perhaps it is binary, or UTF-32 or UTF-16 without a byte-order mark"
 	}

@@ -15,7 +15,7 @@ var machines = map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AA
 func readBinary(path, arch string) ([]byte, error) {
 	machine, known := machines[arch]
 	if !known {
-		return nil, fmt.Errorf("%s: no architecture that images are made for (amd64, arm64)", arch)
+		return nil, fmt.Errorf("unsupported architecture %s: expected amd64 or arm64", arch)
 	}
 	program, err := os.ReadFile(path)
 	if err != nil {
@@ -23,14 +23,14 @@ func readBinary(path, arch string) ([]byte, error) {
 	}
 	file, err := elf.NewFile(bytes.NewReader(program))
 	if err != nil {
-		return nil, fmt.Errorf("%s is no program for Linux: %w", path, err)
+		return nil, fmt.Errorf("%s is not a Linux executable: %w", path, err)
 	}
 	if file.Machine != machine {
-		return nil, fmt.Errorf("%s is for %s, not for %s", path, file.Machine, arch)
+		return nil, fmt.Errorf("%s is built for %s, not for %s", path, file.Machine, arch)
 	}
 	for _, segment := range file.Progs {
 		if segment.Type == elf.PT_INTERP {
-			return nil, fmt.Errorf("%s is linked dynamically: there are no libraries in the image", path)
+			return nil, fmt.Errorf("%s is linked dynamically, but the image has no libraries: link it statically", path)
 		}
 	}
 	return program, nil

@@ -193,10 +193,10 @@ func TestInvalidBinariesAreRejected(t *testing.T) {
 	tests := []struct{ name, binary, tag, says string }{
 		{"dynamic", "amd64=" + program(t, elf.EM_X86_64, elf.PT_INTERP), "keysteward:dev", "linked dynamically"},
 		{"another machine", "arm64=" + good, "keysteward:dev", "not for arm64"},
-		{"unknown machine", "riscv64=" + good, "keysteward:dev", "amd64, arm64"},
-		{"no program", "amd64=" + script, "keysteward:dev", "no program for Linux"},
+		{"unknown machine", "riscv64=" + good, "keysteward:dev", "amd64 or arm64"},
+		{"no program", "amd64=" + script, "keysteward:dev", "not a Linux executable"},
 		{"no file", "amd64=/nowhere", "keysteward:dev", "/nowhere"},
-		{"no architecture", good, "keysteward:dev", "expected ARCH=FILE"},
+		{"unsupported architecture", good, "keysteward:dev", "expected ARCH=FILE"},
 		{"bad tag", "amd64=" + good, "keysteward:a b", "--tag"},
 		{"no tag", "amd64=" + good, "", "are required"},
 	}

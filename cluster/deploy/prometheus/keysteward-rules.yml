@@ -5,8 +5,8 @@ groups:
     rules:
       - alert: KeystewardScrapeFails
         annotations:
-          description: No other alert can fire. If the nodes run, the scrape token may have
-            expired, or a restore has suspended it.
+          description: No other alert can fire. If the nodes are running, the scrape token
+            may have expired or been suspended by a restore.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#nothing-can-be-scraped
           summary: Prometheus cannot scrape any Keysteward node
         expr: absent(keysteward_leader{job!=""})
@@ -39,7 +39,7 @@ groups:
           severity: warning
       - alert: KeystewardSealed
         annotations:
-          description: It can neither sign nor lead, or will not be able to after a restart.
+          description: The node cannot sign or lead, either now or after its next restart.
             See `keysteward seal status`.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#nodes-are-sealed
           summary: '{{ $labels.instance }} cannot use a key-encryption key'
@@ -85,9 +85,10 @@ groups:
           severity: warning
       - alert: KeystewardChainStalled
         annotations:
-          description: Nothing new is signed. Check its beacon node and its peers.
+          description: No new deposits or stake changes are signed. Check the client's beacon
+            node and peers.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
-          summary: Execution client gets no new blocks
+          summary: Execution client receives no new blocks
         expr: max by (job) (keysteward_execution_head_age_seconds{job!=""}) > 180
         for: 5m
         keep_firing_for: 2m
@@ -118,8 +119,8 @@ groups:
           severity: warning
       - alert: KeystewardBeaconNodeDown
         annotations:
-          description: Without one, slashings are not noticed and exits fail. `keysteward
-            status` names it.
+          description: Without a working beacon node, slashings are not noticed and exits
+            fail. `keysteward status` names the node.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: A beacon node cannot be used
         expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"beacon-node"})
@@ -157,7 +158,7 @@ groups:
       - alert: KeystewardKeysUnserved
         annotations:
           description: Keys without any client miss every duty. `keysteward status` names
-            the pool, and `keysteward pools get` its pods.
+            the pool, and `keysteward pools get` lists its pods.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#shared-keys-lack-clients
           summary: Keys of a shared pool lack working validator clients
         expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties"})
@@ -166,8 +167,8 @@ groups:
         keep_firing_for: 2m
       - alert: KeystewardProxyUnanswered
         annotations:
-          description: These duties are missed, unless another pod does them. The log of
-            its signer-proxy has the reason.
+          description: These duties are missed, unless another pod performs them. The log
+            of its signer-proxy has the reason.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: No node answers signing requests of {{ $labels.job }}/{{ $labels.instance
             }}
@@ -190,8 +191,8 @@ groups:
           severity: warning
       - alert: KeystewardProxyClustersDiffer
         annotations:
-          description: One of its addresses is no member, and gets the pod's token. The
-            log of its signer-proxy names the clusters.
+          description: One of the signer addresses is not a member of this cluster, but
+            receives the pod's token. The log of the signer-proxy names the clusters.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: The signers of {{ $labels.job }}/{{ $labels.instance }} belong to different
             clusters
@@ -239,8 +240,8 @@ groups:
         keep_firing_for: 2m
       - alert: KeystewardAttestationsUnconfirmed
         annotations:
-          description: A refused attestation costs little, and one for an invalid chain
-            can cost most of the stake. The command keysteward status shows what each beacon
+          description: A refused attestation costs little, but an attestation for an invalid
+            chain can cost most of the stake. `keysteward status` shows what each beacon
             node sees.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#attestations-are-not-confirmed
           summary: The beacon nodes do not confirm attestations
@@ -249,8 +250,8 @@ groups:
         keep_firing_for: 2m
       - alert: KeystewardSigningPaused
         annotations:
-          description: Validators miss their duties until `keysteward resume`. `keysteward
-            pause --list` says who paused what, and why.
+          description: Validators miss their duties until you run `keysteward resume`. `keysteward
+            pause --list` shows who paused what, and why.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#signing-is-paused
           summary: Signing is paused
         expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"signing-paused"})
@@ -281,8 +282,8 @@ groups:
           severity: warning
       - alert: KeystewardSeesNoPods
         annotations:
-          description: Keys stay assigned meanwhile. See the label code of keysteward_pod_watch_up,
-            /readyz and the log.
+          description: Keys stay assigned until the watch recovers. For the reason, see
+            /readyz, the log, or the label code of keysteward_pod_watch_up.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: '{{ $labels.instance }} cannot watch pods'
         expr: min by (job, instance) (keysteward_pod_watch_up{job!=""}) == 0 or max by (job,
@@ -399,7 +400,7 @@ groups:
         keep_firing_for: 2m
       - alert: KeystewardSignInFails
         annotations:
-          description: Their kubectl stops working after their sessions end. `keysteward
+          description: kubectl stops working for them after their sessions end. `keysteward
             status` names the cause.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#people-cannot-sign-in
           summary: People cannot sign in with the identity provider
@@ -409,8 +410,8 @@ groups:
         keep_firing_for: 2m
       - alert: KeystewardBackupLate
         annotations:
-          description: There was none for twice the interval. See `keysteward backup status`
-            and the leader's log.
+          description: No backup has succeeded for twice the backup interval. See `keysteward
+            backup status` and the leader's log.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: Scheduled backup is overdue
         expr: time() - max by (job) (keysteward_backup_last_success_timestamp_seconds{job!=""})
@@ -444,8 +445,8 @@ groups:
           severity: critical
       - alert: KeystewardDiskSlow
         annotations:
-          description: Signatures and elections that need it are late. `keysteward status`
-            names the member.
+          description: Signatures and elections that depend on this member are delayed.
+            `keysteward status` names the member.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-disk-is-slow
           summary: A member has a slow disk
         expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"member-slow-disk"})
@@ -509,8 +510,8 @@ groups:
           severity: warning
       - alert: KeystewardUnknownOutcomes
         annotations:
-          description: The loss of a leader causes a few, but not for 15 minutes. See the
-            logs.
+          description: A few unknown outcomes are normal after a leader is lost, but these
+            have continued for 15 minutes. See the logs.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: Outcome of changes is unknown
         expr: sum by (job) (increase(keysteward_commands_total{job!="",outcome="unknown"}[15m]))
@@ -542,8 +543,8 @@ groups:
           severity: warning
       - alert: KeystewardTwoValidators
         annotations:
-          description: The remote signer refuses it, but a copy of its keys elsewhere would
-            be slashed. `keysteward status` names the pod.
+          description: The remote signer refuses these requests, but if a copy of the keys
+            signs elsewhere, the validators are slashed. `keysteward status` names the pod.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: A validator client asks for slashable signatures, or for keys of another
             pod
@@ -565,8 +566,8 @@ groups:
           severity: warning
       - alert: KeystewardPodsWait
         annotations:
-          description: '`keysteward deposits list` shows why deposits wait, /assignments
-            which pods wait.'
+          description: '`keysteward deposits list` shows why deposits wait, and /assignments
+            shows which pods wait.'
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: A pod waits too long for keys
         expr: max by (job) (keysteward_oldest_request_age_seconds{job!=""}) > 3600
@@ -601,7 +602,7 @@ groups:
           severity: warning
       - alert: KeystewardNeedsAttention
         annotations:
-          description: Stake or fees are at risk. `keysteward status` and the page show
+          description: Stake or fees are at risk. `keysteward status` and the web page show
             what is wrong and what to do.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: 'Keysteward needs attention: {{ $labels.code }}'
@@ -613,8 +614,8 @@ groups:
           severity: critical
       - alert: KeystewardNeedsAttention
         annotations:
-          description: '`keysteward status` and the page show what is wrong and what to
-            do.'
+          description: '`keysteward status` and the web page show what is wrong and what
+            to do.'
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: 'Keysteward needs attention: {{ $labels.code }}'
         expr: max by (job, code, severity) (keysteward_attention{job!="",severity="warning",code!~"block-missed|no-leader|member-kek|member-sealed|restore-unconfirmed|funds-low|deposits-waiting|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties|pool-stopped|client-outdated|payload-lost|proposals-failing|fork-unprepared|fork-unknown|slot-length|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|caller-certificate|certificate-expiring|token-expiring|token-expired|token-reviews-fail|sign-in-fails|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}

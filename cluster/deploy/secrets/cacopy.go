@@ -43,7 +43,8 @@ func (c CACopy) Update(ctx context.Context, secrets Client, configMaps ConfigMap
 		return err
 	}
 	if secret == nil {
-		return fmt.Errorf("%w: %s, whose CA belongs in ConfigMap %s: create it, or wait for cert-manager",
+		return fmt.Errorf(
+			"%w: %s is needed to copy its CA to ConfigMap %s: create the Secret, or wait for cert-manager",
 			ErrMissing, c.Secret, c.ConfigMap)
 	}
 	authorities := onlyCertificates(secret.Data[caField])

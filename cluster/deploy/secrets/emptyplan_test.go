@@ -18,5 +18,5 @@ func TestPlanWithOneSecretIsNotEmpty(t *testing.T) {
 
 func TestPlanWithoutPrefixWantsNoSecrets(t *testing.T) {
 	t.Parallel()
-	require.ErrorContains(t, Plan{KEK: "kek"}.Check(), "no Secrets wanted")
+	require.ErrorContains(t, Plan{KEK: "kek"}.Check(), "no Secrets requested")
 }

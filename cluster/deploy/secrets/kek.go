@@ -80,5 +80,5 @@ func (s *secretStore) createKEK(ctx context.Context, name string) (*corev1.Secre
 		ObjectMeta: metav1.ObjectMeta{Name: name},
 		Immutable:  &immutable,
 		Data:       map[string][]byte{kekKey: digits},
-	}, "key-encryption key; keep a copy, apart from copies of the volumes")
+	}, "key-encryption key; keep a copy, and store it separately from copies of the volumes")
 }

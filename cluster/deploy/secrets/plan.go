@@ -43,7 +43,7 @@ func (p Plan) Check() error {
 	nodes := p.APITLS != "" || p.RaftTLS != ""
 	switch {
 	case p.Prefix == "" || p.IsEmpty():
-		return fmt.Errorf("%w: no Secrets wanted", ErrPlan)
+		return fmt.Errorf("%w: no Secrets requested", ErrPlan)
 	case nodes && len(p.Hosts) == 0:
 		return fmt.Errorf("%w: node certificates need host names", ErrPlan)
 	case nodes && p.Lifetime <= 0, p.Admin != "" && p.AdminLifetime <= 0:

@@ -68,7 +68,7 @@ func (r renewer) renew(ctx context.Context, c certificate) error {
 		r.print("skipped %s: it does not exist", c.secret)
 		return nil
 	case !isOurs(secret):
-		r.print("skipped %s: another party has created it or manages it", c.secret)
+		r.print("skipped %s: another party created or manages it", c.secret)
 		return nil
 	}
 	old, err := leafOf(secret)
@@ -119,7 +119,7 @@ func (r renewer) issuerOf(ctx context.Context, leaf *x509.Certificate, c certifi
 		return nil, err
 	}
 	if secret == nil {
-		return nil, fmt.Errorf("%w: %s, the CA of %s: create it from your copy", ErrMissing, c.caSecret, c.secret)
+		return nil, fmt.Errorf("%w: %s, the CA of %s: restore it from your copy", ErrMissing, c.caSecret, c.secret)
 	}
 	authority, err := authorityOf(secret)
 	if err != nil {
@@ -127,7 +127,8 @@ func (r renewer) issuerOf(ctx context.Context, leaf *x509.Certificate, c certifi
 	}
 	if leaf.CheckSignatureFrom(authority.Certificate) != nil {
 		return nil, fmt.Errorf(
-			"%w: the CA in %s has not issued the certificate in Secret %s: put its CA back, or renew it yourself",
+			"%w: the CA in %s did not issue the certificate in Secret %s: "+
+				"restore the original CA, or renew the certificate yourself",
 			ErrCertificate, c.caSecret, c.secret)
 	}
 	return authority, nil

@@ -163,7 +163,7 @@ func TestRenewalNeedsTheSameCA(t *testing.T) {
 	_, err = in.Create(t.Context(), &other, metav1.CreateOptions{})
 	require.NoError(t, err)
 	changed, err := in.renewAfter(t, 300*day)
-	require.ErrorContains(t, err, "has not issued")
+	require.ErrorContains(t, err, "did not issue")
 	require.Equal(t, []string{"ks-raft-tls"}, changed)
 }
 

@@ -33,7 +33,7 @@ func (s *secretStore) requireGiven(ctx context.Context, names []string) error {
 	for _, name := range names {
 		secret, err := s.get(ctx, name)
 		if err == nil && secret == nil {
-			err = fmt.Errorf("%w: %s: create it, or do not name it to have one created", ErrMissing, name)
+			err = fmt.Errorf("%w: %s: create it, or omit its name so that Keysteward creates one", ErrMissing, name)
 		}
 		errs = append(errs, err)
 	}

@@ -127,7 +127,7 @@ func leafOf(secret *corev1.Secret) (*x509.Certificate, error) {
 	}
 	block, _ := pem.Decode(secret.Data[corev1.TLSCertKey])
 	if block == nil {
-		return nil, fmt.Errorf("%w: Secret %s, %s: no PEM", ErrCertificate, secret.Name, corev1.TLSCertKey)
+		return nil, fmt.Errorf("%w: Secret %s has no PEM data in %s", ErrCertificate, secret.Name, corev1.TLSCertKey)
 	}
 	leaf, err := x509.ParseCertificate(block.Bytes)
 	if err != nil {

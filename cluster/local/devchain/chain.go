@@ -168,10 +168,10 @@ func (c *Chain) seal() error {
 	before := c.backend.BlockChain().CurrentBlock().Number.Uint64()
 	c.beacon.Commit()
 	if after := c.backend.BlockChain().CurrentBlock().Number.Uint64(); after != before+1 {
-		c.log.Warn("no block sealed", "head", after)
+		c.log.Warn("block production failed", "head", after)
 	}
 	if err := c.backend.ChainDb().SyncKeyValue(); err != nil {
-		return fmt.Errorf("sync the block after %d to disk: %w", before, err)
+		return fmt.Errorf("sync the successor of block %d to disk: %w", before, err)
 	}
 	return nil
 }

@@ -115,7 +115,7 @@ func TestMemberFailureDuringConfirmationCostsNoVote(t *testing.T) {
 func TestUnconfirmedVoteIsCountedOnce(t *testing.T) {
 	t.Parallel()
 	withCluster(t, "enforce", beacon.Enforce, [3]beaconState{lacksBlock, healthy, healthy}, func(c *cluster) {
-		require.Contains(c, c.pod().sign(c.rightVote()).Body.String(), "the beacon nodes have no block of slot 400")
+		require.Contains(c, c.pod().sign(c.rightVote()).Body.String(), "the beacon nodes have no block for slot 400")
 		require.Equal(c, map[string]int64{"unavailable": 1}, c.members[0].counted())
 		_, refusals := c.members[0].Duties()
 		require.EqualValues(c, 1, refusals[0].Unverified)

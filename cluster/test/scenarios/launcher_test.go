@@ -211,7 +211,7 @@ func TestProcessesEndWhenTheLauncherIsKilled(t *testing.T) {
 		requireExited(t, n.PID)
 	}
 	require.Eventually(t, func() bool { return len(processesOf(dir)) == 0 }, patience, 10*time.Millisecond)
-	require.Contains(t, failedLaunch(t, dir, "--nodes", "5"), "was created with 3")
+	require.Contains(t, failedLaunch(t, dir, "--nodes", "5"), "was created with --nodes 3")
 
 	l = launch(t, dir, "--examples", "2").up()
 	require.Equal(t, before, l.assignments()[:1])

@@ -369,7 +369,7 @@ func (d *statefulSetTest) requireQuorumLossReported() {
 	d.startNode(0)
 	d.startNode(1)
 	for i := range initialMembers {
-		d.awaitNotReady(i, "2 of 3 voters lost their disks, and with them the quorum")
+		d.awaitNotReady(i, "2 of 3 voters lost their disks, so the quorum is lost")
 	}
 	d.awaitNotReady(0, podName(2)+" already has data")
 }

@@ -28,7 +28,7 @@ func TestReadmeExample(t *testing.T) {
 		{text: "cat run.log", output: []string{"… Its web page is http://127.0.0.1:820…/"}},
 		{
 			text:   "keysteward-local 2>&1 || true",
-			output: []string{"… in use by another keysteward-local, whose web page is http://…"},
+			output: []string{"… in use by another keysteward-local (web page: http://…"},
 		},
 	}
 	afterwards := []printedCommand{

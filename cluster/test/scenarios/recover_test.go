@@ -90,7 +90,7 @@ func TestQuorumIsLostAndRecovered(t *testing.T) {
 	out, err = recoverFrom(newest, "--yes")
 	require.NoError(t, err, out)
 	require.Contains(t, out, "is the only member of cluster "+before.ClusterID)
-	require.Contains(t, out, "changes that only the lost nodes had are lost")
+	require.Contains(t, out, "Changes that only the lost nodes had stored are lost")
 	copies, err := filepath.Glob(filepath.Join(data(newest), "before-recovery-*"))
 	require.NoError(t, err)
 	require.Len(t, copies, 1)

@@ -213,7 +213,7 @@ func requireForeignNodeRejected(t *testing.T, l *launcherProcess) {
 	require.NoError(t, err)
 	require.Contains(t, string(log), "member connection rejected")
 	require.Contains(t, string(log),
-		"issued by CN=Keysteward API CA,O=Keysteward, is not valid for the members' certificate authorities")
+		"issued by CN=Keysteward API CA,O=Keysteward, cannot be verified with the members' certificate authorities")
 }
 
 // requireServesDespiteIdleConnections opens far more idle connections to the leader than it keeps.

@@ -116,8 +116,8 @@ func (f *File) checkMemory() error {
 	if limit == 0 || inUse+need <= limit {
 		return nil
 	}
-	return fmt.Errorf("%w: restoring %d MiB of state needs about %d MiB more, the limit of this process is %d MiB; "+
-		"raise the memory limit (and GOMEMLIMIT) of all nodes, on Kubernetes resources.limits.memory",
+	return fmt.Errorf("%w: restoring %d MiB of state needs about %d MiB more, but this process is limited to %d MiB: "+
+		"raise the memory limit and GOMEMLIMIT of all nodes (on Kubernetes, resources.limits.memory)",
 		ErrNoMemory, f.Trailer.Bytes>>20, need>>20, limit>>20)
 }
 

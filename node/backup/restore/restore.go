@@ -215,17 +215,17 @@ func (f *File) Check(view *fsm.View, opts Options) error {
 		return fmt.Errorf("%w: snapshot format %d and feature level %d, this program supports %d and %d",
 			ErrNewerState, m.SnapshotFormat, m.FeatureLevel, fsm.SnapshotFormat, fsm.FeatureLevel)
 	case f.Trailer.Bytes > fsm.MaxStaged:
-		return fmt.Errorf("%w: %d bytes, at most %d", ErrTooLarge, f.Trailer.Bytes, int64(fsm.MaxStaged))
+		return fmt.Errorf("%w: %d bytes, expected at most %d", ErrTooLarge, f.Trailer.Bytes, int64(fsm.MaxStaged))
 	case opts.Replace != "" && opts.Replace != ownClusterID:
-		return fmt.Errorf("%w: the cluster to replace is %q, this one is %s",
+		return fmt.Errorf("%w: the cluster to replace is %q, but this is cluster %s",
 			ErrOtherCluster, truncate(opts.Replace), ownClusterID)
 	case isEmptyState(view):
 		return nil
 	case m.ClusterID != ownClusterID && opts.Replace == "":
-		return fmt.Errorf("%w: the backup is from %s, this is %s with %s",
+		return fmt.Errorf("%w: the backup is from cluster %s, but this is cluster %s, which has %s",
 			ErrOtherCluster, m.ClusterID, ownClusterID, contentText(view))
 	case m.ClusterID == ownClusterID && !opts.Force:
-		return fmt.Errorf("%w: the backup has index %d, the cluster has index %d and %s",
+		return fmt.Errorf("%w: the backup has index %d, but the cluster has index %d and %s",
 			ErrOlder, m.Index, view.Meta().GetAppliedIndex(), contentText(view))
 	}
 	return nil

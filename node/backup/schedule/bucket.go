@@ -140,7 +140,7 @@ func (r roleCredentials) RetrieveWithCredContext(cc *credentials.CredContext) (c
 	if err == nil {
 		return v, nil
 	}
-	role := "the role of this machine or pod"
+	role := "the IAM role of this machine or pod"
 	if arn := os.Getenv("AWS_ROLE_ARN"); arn != "" && os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "" {
 		role = "the role " + arn
 	}

@@ -58,7 +58,7 @@ func TestRoleThatCannotBeAssumedIsReported(t *testing.T) {
 	require.NoError(t, err)
 
 	for _, c := range []struct{ tokenFile, want string }{
-		{"", "cannot assume the role of this machine or pod: 403"},
+		{"", "cannot assume the IAM role of this machine or pod: 403"},
 		{t.TempDir() + "/none", "no such file"},
 		{texttest.File(t, "token"), "cannot assume the role arn:aws:iam::1:role/backups: not trusted"},
 	} {

@@ -22,7 +22,7 @@ func newMetrics() *metrics {
 		size:  gauge("keysteward_backup_size_bytes", "Size of the newest scheduled backup."),
 		every: gauge("keysteward_backup_interval_seconds", "Time between two scheduled backups."),
 		empty: gauge("keysteward_backup_cluster_empty",
-			"1 on a leader that makes no scheduled backup, because the cluster is empty."),
+			"1 on a leader that skips scheduled backups because the cluster is empty."),
 		failures: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "keysteward_backup_failures_total",
 			Help: "Failed scheduled backups and failed removals of old ones, by reason.",

@@ -291,7 +291,7 @@ func (s *Schedule) readBack(ctx context.Context, name string, b *create.Backup) 
 	case err != nil:
 		return 0, s.cfg.Store.Reason(err)
 	case m.FileID != b.Manifest.FileID:
-		return 0, fmt.Errorf("%w: it is another backup", ErrNotAsWritten)
+		return 0, fmt.Errorf("%w: the file contains a different backup", ErrNotAsWritten)
 	}
 	return counted.n, nil
 }
@@ -380,7 +380,7 @@ func (s *Schedule) checkRollback(own []Entry, start sessionStart) {
 		ahead = own[i].Name
 	}
 	if ahead != "" && ahead != known {
-		s.log.Error("state is behind its own backup: data was rolled back", "backup", ahead, "index", start.index)
+		s.log.Error("a backup is newer than the state: data was rolled back", "backup", ahead, "index", start.index)
 	}
 	s.updateStatus(func(st *Status) { st.Ahead = ahead })
 }

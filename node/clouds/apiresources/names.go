@@ -78,8 +78,8 @@ func CheckQuota(name string) error {
 	prefix, _, qualified := strings.Cut(name, "/")
 	switch {
 	case !qualified && !standardQuota.MatchString(name):
-		return errors.New("not a limit of Kubernetes: " +
-			"expected a name such as pods, limits.cpu, requests.storage or count/deployments.apps")
+		return errors.New("unknown quota resource: expected a name such as pods, limits.cpu, " +
+			"requests.storage or count/deployments.apps")
 	case qualified && strings.HasPrefix(prefix, "limits."):
 		return fmt.Errorf("extended resources have no quota for limits: use requests.%s",
 			strings.TrimPrefix(name, "limits."))

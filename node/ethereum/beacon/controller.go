@@ -63,7 +63,7 @@ func (c *Controller) Run(ctx context.Context, s Session) error {
 		c.metrics.recordScan(err, time.Since(started), c.scanCursor == nil)
 		c.logChange(err)
 		if err := c.resendExits(ctx, s.View()); err != nil && ctx.Err() == nil {
-			c.log.Warn("exits not accepted by every beacon node", "reason", err)
+			c.log.Warn("not every beacon node accepted the exits", "reason", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -121,7 +121,7 @@ func (c *Controller) logInvalid(what string, reason error) {
 		c.log.Warn(what, "beacon", c.client.Host, "reason", reason) //nolint:sloglint // one of a few constants
 	}
 	if c.invalidLogsLeft == 0 {
-		c.log.Warn("further keys not logged")
+		c.log.Warn("suppressing warnings about further keys")
 	}
 }
 

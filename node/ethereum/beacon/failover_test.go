@@ -130,7 +130,7 @@ func TestBeaconNodeThatIsBehindIsNamedAndUsedLast(t *testing.T) {
 	watching.Go(func() { d.Watch(ctx) })
 	require.Eventually(t, func() bool { _, usable := d.Problems(); return usable == 1 }, time.Minute, time.Millisecond)
 	problems, _ := d.Problems()
-	const detail = "its head is slot 49, and that of another beacon node is slot 99"
+	const detail = "its head is at slot 49, but another beacon node is at slot 99"
 	require.Equal(t, Problem{Host: stuck.Listener.Addr().String(), Detail: detail, Behind: true}, problems[0])
 
 	healthy.Close()

@@ -108,13 +108,13 @@ func (c *Controller) watchHeads(ctx context.Context) {
 func checkHead(heads *beaconapi.Heads, node *beaconapi.Client, clock beaconapi.Clock) error {
 	head, answered := heads.Slots[node]
 	if heads.Lag(node) > 0 {
-		return fmt.Errorf("its head is slot %d, and that of another beacon node is slot %d", head, heads.Best)
+		return fmt.Errorf("its head is at slot %d, but another beacon node is at slot %d", head, heads.Best)
 	}
 	if !answered || len(heads.Slots) > 1 || clock.Slot == 0 {
 		return nil
 	}
 	if present := clock.SlotAt(heads.At); present > head+max(clock.PerEpoch, beaconapi.MaxLag) {
-		return fmt.Errorf("its head is slot %d, and it is slot %d", head, present)
+		return fmt.Errorf("its head is at slot %d, but the current slot is %d", head, present)
 	}
 	return nil
 }

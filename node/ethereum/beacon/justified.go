@@ -52,7 +52,7 @@ func (e *Exits) AgreedChain(ctx context.Context) (Justified, error) {
 				n.node.Host, n.err)
 		}
 		if n.Epoch > best.Epoch || (n.err == nil && n.Epoch < best.Epoch) {
-			return Justified{}, fmt.Errorf("%w: %s has justified epoch %d, and %s epoch %d",
+			return Justified{}, fmt.Errorf("%w: the justified epoch of %s is %d, but that of %s is %d",
 				ErrNodesDisagree, best.node.Host, best.Epoch, n.node.Host, n.Epoch)
 		}
 	}

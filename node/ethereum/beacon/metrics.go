@@ -26,7 +26,7 @@ func newMetrics(registry prometheus.Registerer) (*metrics, error) {
 		}, nil),
 		problem: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Namespace: "keysteward", Name: "beacon_node_trouble",
-			Help: "1 with the code of why the last sweep did not check every validator: " +
+			Help: "1 if the last sweep did not check every validator, by code: " +
 				"foreign, syncing, optimistic, not-final, refused, cluster, unreachable.",
 		}, []string{"code"}),
 		validators: prometheus.NewGaugeVec(prometheus.GaugeOpts{

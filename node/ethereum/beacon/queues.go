@@ -104,7 +104,7 @@ func churnObstacle(ctx context.Context, c *beaconapi.Client, rules queueRules, f
 		}
 	}
 	if churn, known := rules.consolidationChurn(total, fork); known && uint64(churn) <= validator.ActivationGwei {
-		return fmt.Sprintf("the beacon chain takes no consolidations, because only %d ETH are staked on it",
+		return fmt.Sprintf("the beacon chain accepts no consolidations, because only %d ETH are staked on it",
 			uint64(total)/validator.GweiPerETH), nil
 	}
 	return "", nil

@@ -88,7 +88,8 @@ func (c *Controller) hasSyncDuty(ctx context.Context, v beaconapi.Validator) boo
 			var err error
 			members, err = c.client.SyncCommittee(ctx, epoch, d.perEpoch)
 			if err != nil {
-				c.logInvalid("sync committee unknown: keys of exited validators are kept until it ends", err)
+				c.logInvalid(
+					"cannot read sync committee: keys of exited validators are kept until its period ends", err)
 				members = nil
 			}
 			d.committees[epoch] = members

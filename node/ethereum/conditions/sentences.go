@@ -14,11 +14,12 @@ type sentence struct {
 }
 
 const (
-	noMoreStake  = "it gets no more stake, so choose a key that is in use"
-	keepsStake   = "retiring does not exit it, and it loses stake while it is active and nothing signs for it"
+	noMoreStake = "no more stake can be added to it, so choose a key that is in use"
+	keepsStake  = "retiring the key does not exit the validator, " +
+		"which loses stake while it is active and nothing signs for it"
 	replacesKeys = "lower the pod's --keys afterwards, or its next request gets other keys, which can cost new deposits"
 	pauseOfCopy  = "a pause cannot stop exported keys, " +
-		"so start no validator client before you know that its cause has ended"
+		"so do not start a validator client until the cause of the pause is resolved"
 )
 
 var sentences = [conditionCount]sentence{
@@ -29,7 +30,8 @@ var sentences = [conditionCount]sentence{
 		code: "exported", text: "the key is retired (exported)",
 		advice: "its validator may run outside the cluster, so make sure that its present operator agrees",
 		adviceFor: map[Operation]string{
-			TopUp: noMoreStake, Target: noMoreStake, Export: "it is slashed if the keystores of two exports both sign",
+			TopUp: noMoreStake, Target: noMoreStake, Export: "the validator is slashed if " +
+				"keystores from two exports both sign",
 		},
 	},
 	foreign: {
@@ -43,10 +45,11 @@ var sentences = [conditionCount]sentence{
 	},
 	retiredAdopted: {
 		code: "retired-adopted", text: "the key is adopted and retired",
-		advice: "another team that shares the mnemonic may run its validator, so make sure that it is yours",
+		advice: "another team with the same mnemonic may be running its validator, " +
+			"so make sure that the validator is yours",
 	},
 	ending: {
-		code: "exiting", text: "the validator already exits, or has exited ({})",
+		code: "exiting", text: "the validator is already exiting, or has exited ({})",
 		adviceFor: map[Operation]string{TopUp: "a top-up would earn nothing"},
 	},
 	slashed: {code: "slashed", text: "the validator is slashed ({})"},
@@ -54,7 +57,7 @@ var sentences = [conditionCount]sentence{
 		code: "not-active", text: "the validator is not active yet ({})",
 		adviceFor: map[Operation]string{Retire: keepsStake},
 	},
-	exitRequested: {code: "exit-requested", text: "the validator exits by the unfinished stake change {}"},
+	exitRequested: {code: "exit-requested", text: "the unfinished stake change {} will exit the validator"},
 	recent:        {code: "recently-activated", text: "the validator was activated recently: {}"},
 	withdrawing:   {code: "withdrawing", text: "a partial withdrawal {}"},
 	active:        {code: "has-duties", text: "the validator still has duties", advice: keepsStake},
@@ -65,9 +68,10 @@ var sentences = [conditionCount]sentence{
 	},
 	incoming: {
 		code: "incoming-stake", text: "up to {ETH} ETH are incoming from pending top-ups, deposits or consolidations",
-		advice: "the exit takes them out of staking too",
+		advice: "the exit withdraws that stake too",
 		adviceFor: map[Operation]string{
-			Source: "what arrives too late is withdrawn instead of moving to the target, so wait until it has arrived",
+			Source: "stake that arrives too late is withdrawn instead of moving to the target, " +
+				"so wait until it has arrived",
 		},
 	},
 	incomingUnknown: {
@@ -77,8 +81,8 @@ var sentences = [conditionCount]sentence{
 	},
 	withdrawalsUnknown: {
 		code: "withdrawals-not-checked", text: "the beacon chain's queue of partial withdrawals was not checked ({})",
-		advice:    "the chain accepts no exit or consolidation while one is pending",
-		adviceFor: map[Operation]string{Withdrawal: "a pending one leaves less to withdraw"},
+		advice:    "the chain accepts no exit or consolidation while a partial withdrawal is pending",
+		adviceFor: map[Operation]string{Withdrawal: "a pending withdrawal leaves less to withdraw"},
 	},
 	offered: {
 		code: "offered", text: "the key is offered",
@@ -86,7 +90,8 @@ var sentences = [conditionCount]sentence{
 	},
 	depositing: {
 		code: "depositing", text: "the key's deposit is not final",
-		adviceFor: map[Operation]string{Retire: "a signed deposit continues, and no pod gets its key"},
+		adviceFor: map[Operation]string{Retire: "a deposit that is already signed is still paid, " +
+			"and no pod gets the key"},
 	},
 	imported: {
 		code: Imported, text: "the key was imported",
@@ -107,7 +112,7 @@ var sentences = [conditionCount]sentence{
 	},
 	runsElsewhere: {
 		code: "runs-elsewhere", text: "the cluster does not use the key, because it signs elsewhere",
-		advice: "stop the other validator client first, because a slashing costs in proportion to the balance",
+		advice: "stop the other validator client first, because the slashing penalty grows with the balance",
 		adviceFor: map[Operation]string{
 			Export: pauseOfCopy,
 			Retire: "retiring does not stop the other validator client, so exit the validator if the key has leaked",
@@ -116,7 +121,7 @@ var sentences = [conditionCount]sentence{
 	inFormerPod: {
 		code: "keystore-in-former-pod", text: "the key is paused, because it {}",
 		advice: "stop that pod, and delete its keystore; if the key is still paused after the pod's quarantine, " +
-			"run keysteward resume --confirm-stopped with it",
+			"run keysteward resume --confirm-stopped for the key",
 	},
 	blockedByRestore: {
 		code: "paused-by-restore", text: "a restore has paused the key ({})",
@@ -127,27 +132,27 @@ var sentences = [conditionCount]sentence{
 		adviceFor: map[Operation]string{Export: pauseOfCopy},
 	},
 	podFollows: {
-		code: "pod-changes-pool", text: "pod {} moves to pool {pool} with its keys, but its manifest does not",
-		advice: "if it is replaced with the former pool, " +
-			"the cluster can PAY NEW DEPOSITS for it, and the moved validators have no pod. " +
-			"Right after the move, and not before, set --pool {pool} (KEYSTEWARD_POOL) in the " +
-			"manifest, with the same pod names and --keys, and credentials that allow this pool. " +
-			"If the manifest has other pods, all their keys must have moved first; " +
-			"if they are to stay, keep the manifest, and cancel the move or move the keys back",
+		code: "pod-changes-pool", text: "pod {} moves to pool {pool} with its keys, " +
+			"but its manifest still names the former pool",
+		advice: "if the pod is recreated in the former pool, the cluster can PAY NEW DEPOSITS for it, " +
+			"and the moved validators have no pod. Right after the move, and not before, set --pool {pool} " +
+			"(KEYSTEWARD_POOL) in the manifest. Keep the pod names and --keys, " +
+			"and use credentials that allow this pool. If the manifest has other pods, move all their keys first. " +
+			"If those pods must stay in the former pool, keep the manifest, and cancel the move or move the keys back",
 	},
 	podFollowsIntoShared: {
 		code: "pod-enters-shared-pool",
 		text: "pod {} keeps its keys in the shared pool {pool} only until it is replaced",
-		advice: "if it is replaced with the former pool, the cluster can PAY NEW DEPOSITS " +
-			"for it. Right after the move, make sure that pool {pool} has pods of its own, " +
+		advice: "if the pod is recreated in the former pool, the cluster can PAY NEW DEPOSITS for it. " +
+			"Right after the move, make sure that pool {pool} has pods of its own, " +
 			"then stop this pod permanently and run keysteward release for it",
 	},
 	podLoses: {
 		code: "pod-loses-key",
-		text: "pod {} loses the key, whose validator misses duties until a pod of pool {pool} has it",
-		advice: "at the pod's next start the cluster can PAY NEW DEPOSITS to replace it. " +
-			"Right after the move, and not before, lower the " +
-			"pod's --keys by the number that it loses, or stop the pod permanently if it loses all",
+		text: "pod {} loses the key, and the validator misses duties until a pod of pool {pool} gets the key",
+		advice: "at the pod's next start the cluster can PAY NEW DEPOSITS to replace the key. Right after the move, " +
+			"and not before, lower the pod's --keys by the number of moved keys, " +
+			"or stop the pod permanently if it has none left",
 	},
 	leavesPause: {
 		code: "leaves-pause", text: "the pause of {} no longer covers the key",
@@ -159,16 +164,16 @@ var sentences = [conditionCount]sentence{
 		advice: "only an imported key has a secret of its own to erase",
 	},
 	onlyCopy: {
-		code: "only-copy", text: "the key is not exported, and is not retired with its stake withdrawn",
-		advice: "the cluster may have the only copy of its secret, " +
-			"so export it, or exit it and wait for the withdrawal",
+		code: "only-copy", text: "the key has not been exported, and has not been both retired and fully withdrawn",
+		advice: "the cluster may have the only copy of its secret, so export the key, " +
+			"or exit the validator and wait for the withdrawal",
 	},
 	copyUnconfirmed: {
 		code: "copy-unconfirmed", text: "the key counts as exported, but its stake is not withdrawn",
 		advice: "unless the keystore of its latest export can be opened, nobody can sign for that stake again",
 	},
 	exitAwaited: {
-		code: "exit-awaited", text: "the validator's exit is awaited, and the cluster may have to send it again",
-		advice: "wait until the chain shows it",
+		code: "exit-awaited", text: "the validator's exit is pending, and the cluster may have to send it again",
+		advice: "wait until the exit is on the chain",
 	},
 }

@@ -74,7 +74,7 @@ func (x *Index) skipHistory(ctx context.Context, c *chain.Client, status chain.S
 	}
 	x.anchorAfter = x.cfg.Now().Add(anchorRetry)
 	if err != nil {
-		x.log.Warn("beacon state not used: reading deposit events", "reason", err)
+		x.log.Warn("cannot use beacon state: reading deposit events instead", "reason", err)
 	}
 	return nil
 }
@@ -102,7 +102,7 @@ func (x *Index) moveAnchor(ctx context.Context, c *chain.Client, status chain.St
 		return x.toReason(errors.Join(err, x.discard()))
 	}
 	x.base = at.next
-	x.log.Info("earlier deposits are read from the beacon state", "block", at.number, "pending", len(state.pending))
+	x.log.Info("reading earlier deposits from the beacon state", "block", at.number, "pending", len(state.pending))
 	return x.toReason(x.advance(nil, at, nil))
 }
 

@@ -122,7 +122,7 @@ func (x *Index) openFor(id chainIdentity) error {
 		return nil
 	}
 	if x.identity != "" {
-		x.log.Warn("rebuilding deposit index: other chain or contract", "file", x.path, "was", x.identity, "is", want)
+		x.log.Warn("rebuilding deposit index: chain or contract changed", "file", x.path, "was", x.identity, "is", want)
 		if err := x.replace(); err != nil {
 			return x.toReason(err)
 		}

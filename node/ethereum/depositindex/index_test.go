@@ -262,11 +262,11 @@ func TestIndexOfAnotherChainIsReplaced(t *testing.T) {
 	}{
 		"another contract": {
 			change:  func(s *indexScene) { s.cfg.Network.DepositContract[0] ^= 1 },
-			logSays: "other chain or contract",
+			logSays: "chain or contract changed",
 		},
 		"another genesis": {
 			change:  func(s *indexScene) { s.set(func(f *fakeChain) { f.genesis++ }) },
-			logSays: "other chain or contract",
+			logSays: "chain or contract changed",
 		},
 		"a later start": {
 			change:  func(s *indexScene) { s.cfg.StartBlock = 3 },

@@ -237,7 +237,8 @@ func (c Config) checkNetwork() error {
 	}
 	if isPublic(n) && c.Confirmations != 0 {
 		return fmt.Errorf(
-			"%w: confirmations are for custom networks: %s finalizes blocks itself, but %d confirmations are set",
+			"%w: network %s finalizes its blocks, but %d confirmations are set: "+
+				"--confirmations is only for custom networks",
 			ErrConfig, n.Name, c.Confirmations)
 	}
 	return nil

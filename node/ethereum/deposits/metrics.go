@@ -33,11 +33,11 @@ func newMetrics(registry prometheus.Registerer) (*metrics, error) {
 		balance: byLabel("deposit_account_balance_wei", "Balance of the funding account in wei, rounded.", "account"),
 		gas:     byLabel("deposit_gas_price_wei", "Gas price in wei: base fee and tip."),
 		costs: byLabel("deposit_cost_wei",
-			"Cost of deposits in wei: in-flight, waiting, and missing, which the balance lacks for both.",
+			"Cost of deposits in wei: in-flight, waiting, or missing (the amount by which both exceed the balance).",
 			"account", "of"),
 		thirdParty: byLabel("deposit_keys_paid_by_others",
 			"Keys of this cluster with third-party deposits; "+
-				"signature is valid if the key's secret signed the deposit.",
+				"the label signature is valid if the deposit was signed with the key.",
 			"signature"),
 		headAge: byLabel("execution_head_age_seconds",
 			"Age of the newest block; on a custom network, how long transactions have waited for a block."),

@@ -225,7 +225,7 @@ func (it *depositIteration) searchStartIndexesNext(ctx context.Context, seed *va
 	r := &it.startRanges[0]
 	indexes := nextIndexes(it.startRanges[:1], 0, searchChunk)
 	if len(indexes) == 0 {
-		it.log.Info("searched from a named start index", "to", r.to)
+		it.log.Info("searched for existing deposits from a start index", "to", r.to)
 		it.startRanges = it.startRanges[1:]
 		return nil
 	}

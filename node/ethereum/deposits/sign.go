@@ -122,7 +122,7 @@ func (it *depositIteration) retireCanceled(
 			return retired, fmt.Errorf("retire key %s, whose lost deposit had other settings: %w",
 				pay.data.PublicKey, err)
 		}
-		it.log.Warn("key retired: its lost deposit had other settings",
+		it.log.Warn("key retired: deposit settings changed since its deposit was lost",
 			"pubkey", pay.data.PublicKey.String())
 		retired = true
 	}

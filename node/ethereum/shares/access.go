@@ -98,7 +98,8 @@ func (s *Shares) Check(view *fsm.View, r *Request) error {
 	}
 	if doubtful && t.coveredByOther(view, m, r.Key) {
 		return &fsm.Refusal{Code: PodFailed, Detail: fmt.Sprintf(
-			"another pod proposes with key %s, because this pod has not attested for an epoch: check its beacon node",
+			"another pod proposes the blocks of key %s, because this pod has not attested for an epoch: "+
+				"check this pod's beacon node",
 			r.Key)}
 	}
 	return nil
@@ -119,7 +120,7 @@ func (t *podTracker) checkAssigned(m *fsmpb.PoolPod, key validator.PublicKey) er
 	}
 	return &fsm.Refusal{
 		Code:   NotInShare,
-		Detail: fmt.Sprintf("key %s is in the share of other pods: remove it from the client", key),
+		Detail: fmt.Sprintf("key %s is in the share of other pods: remove it from this validator client", key),
 	}
 }
 

@@ -152,7 +152,7 @@ func (t *podTracker) tryShareFor(pool *fsmpb.Pool, r *Report, hasTurn bool) (sha
 		return t.withoutKeys(pool, "the pod has left the pool"), false
 	}
 	if table == nil {
-		return t.withoutKeys(pool, "the pool's keys are not divided yet"), false
+		return t.withoutKeys(pool, "the pool's keys are not divided among its pods yet"), false
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -273,8 +273,8 @@ func (t *podTracker) whyNotReady(
 	case isPodPaused(view, m):
 		return "the pod is paused: run keysteward resume"
 	case p.work == fsmpb.PoolPod_WORK_FAILED:
-		return "the validator client had no attestation signed in a whole epoch: " +
-			"check its beacon node, and this proxy's log"
+		return "no attestation was signed for the validator client in a whole epoch: " +
+			"check its beacon node and this proxy's log"
 	case p.work == fsmpb.PoolPod_WORK_WORKING:
 		return ""
 	case t.keyToLend(view, m.GetPool(), table, t.cfg.Now()) != nil:

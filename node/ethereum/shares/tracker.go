@@ -27,7 +27,7 @@ const (
 )
 
 // ErrNotLeading means that this node is not the leader, so it does not accept reports about pods.
-var ErrNotLeading = errors.New("this node does not keep track of pods")
+var ErrNotLeading = errors.New("this node is not the leader and does not track pods")
 
 // Session is the leadership session in which pods are tracked.
 type Session interface {
@@ -161,7 +161,7 @@ func (t *podTracker) check(ctx context.Context) {
 		}
 	}
 	if failure != nil && !t.failing && ctx.Err() == nil {
-		t.cfg.Logger.WarnContext(ctx, "state of pod not stored: retrying", "reason", failure)
+		t.cfg.Logger.WarnContext(ctx, "cannot store pod state: retrying", "reason", failure)
 	}
 	t.failing = failure != nil
 }

@@ -26,7 +26,7 @@ func (c Chain) slot(now time.Time) uint64 {
 // than ErrRefused, since this node may be the one that has the wrong time.
 func (c Chain) check(m *message.Message, now time.Time) error {
 	if m.HasFork && m.GenesisValidatorsRoot != c.GenesisValidatorsRoot {
-		return fmt.Errorf("%w: genesis_validators_root 0x%x is of another chain: expected 0x%x",
+		return fmt.Errorf("%w: genesis_validators_root 0x%x belongs to another chain: expected 0x%x",
 			ErrRefused, m.GenesisValidatorsRoot, c.GenesisValidatorsRoot)
 	}
 	if m.Block == nil && m.Attestation == nil {
@@ -40,8 +40,8 @@ func (c Chain) checkEpoch(slot uint64, now time.Time) error {
 	// protection if its former signer stopped before genesis, and after a restore that former
 	// signer can be this cluster. The watermark's margin covers one slot.
 	if early := c.GenesisTime.Sub(now); early > time.Duration(c.SecondsPerSlot)*time.Second {
-		return fmt.Errorf("%w: genesis is in %s by the cluster's clocks, "+
-			"and no block or attestation is signed before: correct the clocks",
+		return fmt.Errorf("%w: genesis is in %s according to the cluster's clocks, "+
+			"and no block or attestation is signed before genesis: correct the clocks",
 			ErrUnavailable, early.Round(time.Second))
 	}
 	length := uint64(c.SlotsPerEpoch) //nolint:gosec // positive
@@ -54,7 +54,7 @@ func (c Chain) checkEpoch(slot uint64, now time.Time) error {
 	// where the tolerated skew can be longer than an epoch.
 	if slot/length > next && slot > c.slot(now.Add(clockTolerance+time.Second)) {
 		return fmt.Errorf(
-			"%w: slot %d is in epoch %d, but it is slot %d in epoch %d by the cluster's clocks: correct the clocks",
+			"%w: slot %d is in epoch %d, but the cluster's clocks are at slot %d in epoch %d: correct the clocks",
 			ErrUnavailable, slot, slot/length, present, present/length)
 	}
 	return nil

@@ -75,9 +75,8 @@ func (s *Signer) checkSlashingProtection(
 	leave, err := queue.slots.Enter(ctx, by.Credential)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrUnavailable, refusalError{&fsm.Refusal{
-			Code: TooManyDecisions,
-			Detail: "too many requests of this credential wait for the leader: " +
-				"send fewer at a time",
+			Code:   TooManyDecisions,
+			Detail: "too many requests with this credential are waiting for the leader: send fewer at a time",
 		}})
 	}
 	defer leave()

@@ -20,7 +20,7 @@ func refuseFeeRecipient(view *fsm.View, pubkey validator.PublicKey, m *message.M
 	}
 	return &fsm.Refusal{
 		Code: WrongRecipient,
-		Detail: fmt.Sprintf("key %s is of pool %s, whose fee recipient is %s, not %s",
+		Detail: fmt.Sprintf("key %s belongs to pool %s, whose fee recipient is %s, not %s",
 			pubkey, pool.GetName(), validator.FormatAddress([20]byte(want)), validator.FormatAddress(*m.FeeRecipient)),
 	}
 }

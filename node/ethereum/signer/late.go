@@ -28,7 +28,8 @@ func (s *Signer) explainLate(ctx context.Context, pubkey validator.PublicKey, m 
 		return err
 	}
 	return refusedError(&fsm.Refusal{Code: LateRequest, Detail: fmt.Sprintf(
-		"the request for slot %d came after a later one: %s", slotOf(m), refusalError{refusal}.Error())})
+		"the request for slot %d arrived after a request for a later slot: "+
+			"%s", slotOf(m), refusalError{refusal}.Error())})
 }
 
 func (s *Signer) isPast(m *message.Message) bool {

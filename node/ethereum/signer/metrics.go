@@ -30,15 +30,17 @@ func newMetrics() *metrics {
 		}, []string{"reason"}),
 		byPod: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "keysteward_pod_signatures_refused_total",
-			Help: "The same by pod, until 15 minutes after its last refusal.",
+			Help: "Signing requests without a signature, by pod and reason; " +
+				"a pod is reported until 15 minutes after its last refusal.",
 		}, []string{"pod_namespace", "pod_name", "reason"}),
 		blockWaits: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "keysteward_block_waits_total",
-			Help: "Requests for a block that waited for another pod, because the pod's last block was lost.",
+			Help: "Block signing requests that were delayed in favor of another pod, " +
+				"because the requesting pod's last block was lost.",
 		}),
 		batchSize: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "keysteward_signature_batch_size",
-			Help:    "Attestations that this node has had decided in one command.",
+			Help:    "Attestations that this node submitted for a decision in one command.",
 			Buckets: prometheus.ExponentialBuckets(1, 2, 11),
 		}),
 	}

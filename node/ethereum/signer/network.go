@@ -30,7 +30,7 @@ func (l *leaderClient) checkRoot(root []byte) error {
 // leader's flags are presumed to be wrong.
 func (s *Signer) Disputed() string {
 	if at := s.leader.disputedAt.Load(); at != nil && time.Since(*at) < disputeFor {
-		return "a member and its validator client use another network than this node's flags name"
+		return "a member and its validator client use a network that differs from this node's flags"
 	}
 	return ""
 }

@@ -80,7 +80,7 @@ func (l *leaderClient) commandFor(asked *fsmpb.Command) (*fsmpb.Command, error) 
 	record := asked.GetRecordAct()
 	pubkey, err := validator.ParsePublicKey(record.GetObject())
 	if err != nil || record.GetAction() != fsm.ExitAction {
-		return nil, errors.New("the command is no operation")
+		return nil, errors.New("the command is not an exit or deposit")
 	}
 	exits := []*fsmpb.AllowExits_Exit{{Pubkey: pubkey[:], Detail: record.GetDetail()}}
 	return l.node.View().ExitCommands(&fsmpb.AllowExits{Exits: exits, MaxPerDay: l.maxExitsPerDay})[0], nil

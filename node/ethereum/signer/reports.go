@@ -119,8 +119,9 @@ func (l limitedSession) Propose(ctx context.Context, cmd *fsmpb.Command) (any, e
 	caller := by.GetMethod() + " " + by.GetCredential()
 	if by != nil && l.changes.Take(caller, p.GetNamespace(), p.GetName(), time.Now()) > 0 {
 		return nil, &fsm.Refusal{
-			Code:   TooManyChanges,
-			Detail: fmt.Sprintf("pod %s joins, leaves or changes its state too often: check its client", p.FullName()),
+			Code: TooManyChanges,
+			Detail: fmt.Sprintf(
+				"pod %s joins, leaves or changes its state too often: check its validator client", p.FullName()),
 		}
 	}
 	return l.Session.Propose(ctx, cmd)

@@ -95,7 +95,7 @@ func (c *secretCache) load(ctx context.Context, view *fsm.View, pubkey validator
 	defer list[0].Zero()
 	if !k.GetImported() {
 		if other := list[0].PublicKey(); other != pubkey {
-			return fmt.Errorf("index %d gives key %s, not %s", k.GetIndex(), other, pubkey)
+			return fmt.Errorf("index %d derives key %s, not %s", k.GetIndex(), other, pubkey)
 		}
 	}
 	plain := list[0].Bytes()

@@ -322,7 +322,7 @@ func (s *Signer) checkDisk() error {
 	return nil
 }
 
-const restoreIsOpen = "a backup was restored: confirm that with keysteward restore confirm"
+const restoreIsOpen = "a backup was restored, and the restore is not confirmed: see keysteward restore confirm"
 
 func (s *Signer) checkRestore() error {
 	if err := s.node.MissedRestore(); err != nil {

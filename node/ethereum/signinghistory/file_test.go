@@ -118,7 +118,7 @@ func TestDecodeRejectsOtherFiles(t *testing.T) {
 		strings.Replace(complete, chainRoot, "0x4b", 1):                        "not a root of 32 bytes",
 		file(`{"signed_blocks":[]}`):                                           "entry 1: it has no pubkey",
 		file(`{"pubkey":"0x12"}`):                                              "malformed BLS public key",
-		entry(`"signed_blocks":[{"height":1}]`):                                "a block has no slot",
+		entry(`"signed_blocks":[{"height":1}]`):                                "of the entry has no slot",
 		entry(`"signed_blocks":[{"slot":"-1"}]`):                               "not a slot or epoch",
 		entry(`"signed_blocks":[{"slot":1.5}]`):                                "not a slot or epoch",
 		entry(`"signed_attestations":[{"source_epoch":"1"}]`):                  "lacks source_epoch or target_epoch",

@@ -68,14 +68,14 @@ func (k *Key) add(d keyJSON, raw []byte) error {
 		if b.Slot != nil {
 			k.addBlock(Block{Slot: uint64(*b.Slot), Root: b.Root})
 		} else if hasValues(records().Blocks, i) {
-			return displayableErrorf("a block has no slot (number %d of the entry)", i+1)
+			return displayableErrorf("block %d of the entry has no slot", i+1)
 		}
 	}
 	for i, a := range d.Attestations {
 		if a.Source != nil && a.Target != nil {
 			k.addAttestation(Attestation{Source: uint64(*a.Source), Target: uint64(*a.Target), Root: a.Root})
 		} else if hasValues(records().Attestations, i) {
-			return displayableErrorf("an attestation lacks source_epoch or target_epoch (number %d of the entry)", i+1)
+			return displayableErrorf("attestation %d of the entry lacks source_epoch or target_epoch", i+1)
 		}
 	}
 	return nil

@@ -86,7 +86,8 @@ func (p *Planner) checkOwner(v Validator, deposited *validator.Credentials, inPo
 			v.PublicKey, ownerText(v.Credentials))
 	case deposited == nil:
 		return fmt.Sprintf(
-			"the top-up belongs to %s, which is not the servers' --withdrawal-address: make sure that it is yours",
+			"the top-up will belong to %s, which is not the servers' --withdrawal-address: "+
+				"make sure that this address is yours",
 			ownerText(v.Credentials)), nil
 	case hadAddress || v.Owner() == p.Account:
 		return "", nil

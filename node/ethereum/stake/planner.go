@@ -42,7 +42,7 @@ func (p *Planner) Recorded(view *fsm.View, pubkey validator.PublicKey) (Validato
 	d := view.Deposit(pubkey[:])
 	if d.GetState() != fsmpb.DepositState_DEPOSIT_STATE_FINAL || d.GetChainId() != p.Network.ChainID {
 		return Validator{}, impossible(
-			"key %s has no final deposit of this cluster, and no beacon node (--beacon-api) knows its validator",
+			"key %s has no finalized deposit from this cluster, and no beacon node (--beacon-api) knows its validator",
 			pubkey)
 	}
 	if view.Key(pubkey[:]).GetReturned() {

@@ -96,16 +96,20 @@ func checkWithdrawal(v Validator, gwei uint64) (warning string, err error) {
 	case v.Status == "":
 		return "", nil
 	case v.BalanceGwei <= reservedGwei && v.PendingGwei > 0:
-		return "", impossible("validator %s has %d gwei, of which %d are being withdrawn, and 32 ETH must stay",
+		return "", impossible(
+			"validator %s has %d gwei, of which %d are already being withdrawn, and it must keep 32 ETH",
 			v.PublicKey, v.BalanceGwei, v.PendingGwei)
 	case v.BalanceGwei <= reservedGwei:
-		return "", impossible("validator %s has %d gwei, and 32 ETH must stay: exit it to withdraw those",
+		return "", impossible(
+			"validator %s has %d gwei and must keep 32 ETH: exit the validator to withdraw its whole balance",
 			v.PublicKey, v.BalanceGwei)
 	case v.Low:
-		return "", impossible("the effective balance of validator %s is below 32 ETH: it must reach 32 ETH first",
+		return "", impossible(
+			"the effective balance of validator %s is below 32 ETH: top it up, or wait until it reaches 32 ETH",
 			v.PublicKey)
 	case gwei > v.BalanceGwei-reservedGwei:
-		return fmt.Sprintf("32 ETH must stay: at most %d gwei are withdrawn", v.BalanceGwei-reservedGwei), nil
+		return fmt.Sprintf(
+			"the validator must keep 32 ETH, so at most %d gwei are withdrawn", v.BalanceGwei-reservedGwei), nil
 	}
 	return "", nil
 }

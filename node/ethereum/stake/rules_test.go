@@ -72,7 +72,7 @@ func TestStakeChangesAreCheckedAgainstChainRules(t *testing.T) {
 		"withdrawal":                {kind: withdraw, gwei: 8 * eth, v: large},
 		"withdrawal of too much":    {kind: withdraw, gwei: 9 * eth, v: large, warning: "at most 8000000000 gwei"},
 		"withdrawal unchecked":      {kind: withdraw, gwei: 9 * eth, v: unchecked, warning: "no beacon node"},
-		"withdrawal from 32 ETH":    {kind: withdraw, gwei: 1, v: small, refusal: "must stay"},
+		"withdrawal from 32 ETH":    {kind: withdraw, gwei: 1, v: small, refusal: "must keep"},
 		"withdrawal with 0x01":      {kind: withdraw, gwei: 1, v: plain, refusal: "not compounding"},
 		"withdrawal beyond pending": {kind: withdraw, gwei: 6 * eth, v: paying, warning: "at most 5000000000 gwei"},
 		"withdrawal, all pending":   {kind: withdraw, gwei: 1, v: drained, refusal: "being withdrawn"},

@@ -131,7 +131,7 @@ func (r *Raft) LeaderIsDown(term uint64) bool {
 	return d.leader.term == term && (d.symptom() == refusing || d.hasAbandoned())
 }
 
-var errAbandoned = errors.New("this member has found the leader down and elects another")
+var errAbandoned = errors.New("this member considers the leader down and is electing another")
 
 // intercept sees each request before Raft does, and reports whether it has answered the request.
 func (d *failureDetector) intercept(rpc raft.RPC) (answered bool) {

@@ -220,7 +220,7 @@ func (d *failureDetector) abandon(term uint64) {
 	}
 	d.raft.log.Debug("abandoning leader", "leader", d.leader.server.ID, "term", term, "seen", d.symptom())
 	if d.symptom() == stalled {
-		d.raft.log.Warn("leader commits nothing: replacing it",
+		d.raft.log.Warn("leader is not committing entries: replacing it",
 			"leader", d.leader.server.ID, "waited", d.leader.health.commitWait)
 	}
 	d.leader.abandonedAt = time.Now()

@@ -145,7 +145,8 @@ func checkDamaged(damaged []checkedSnapshot, newest raft.SnapshotMeta, log *slog
 		}
 	}
 	for _, d := range damaged {
-		log.Warn("old snapshot damaged: newer one intact", "snapshot", d.meta.ID, "newest", newest.ID, "error", d.err)
+		log.Warn("old snapshot is damaged, "+
+			"but a newer one is intact", "snapshot", d.meta.ID, "newest", newest.ID, "error", d.err)
 	}
 	return nil
 }
@@ -287,7 +288,7 @@ func moveDamagedSnapshots(data string, log *slog.Logger) {
 			log.Warn("cannot move damaged snapshot", "snapshot", from, "error", err)
 			continue
 		}
-		log.Warn("damaged snapshot moved: newer one intact", "snapshot", to)
+		log.Warn("damaged snapshot moved aside: a newer one is intact", "snapshot", to)
 	}
 }
 

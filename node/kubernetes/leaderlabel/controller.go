@@ -227,7 +227,7 @@ func (c *Controller) removeLabel(ctx context.Context) {
 		return
 	}
 	if err := c.label(ctx, self, nil); err != nil {
-		c.cfg.Logger.Info("leader label not removed yet", "error", err)
+		c.cfg.Logger.Info("cannot remove leader label yet", "error", err)
 	}
 }
 

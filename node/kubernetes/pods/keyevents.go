@@ -95,16 +95,16 @@ func (e *keyEvents) update(view *fsm.View, a *fsmpb.Allocation) {
 	}
 	switch {
 	case current.proof == fsmpb.Proof_KIND_LEASE_EXPIRED:
-		e.post(name, current.uid, true, EventLeaseRanOut, "the lease of %s expired: "+
-			"they become free%s. If the lease is renewed before that, the pod continues. "+
-			"Otherwise it never signs again until you delete it: %s",
+		e.post(name, current.uid, true, EventLeaseRanOut, "the lease of %s expired: the keys become free%s. "+
+			"If the lease is renewed before then, the pod continues. "+
+			"Otherwise the pod cannot sign again, and you must delete it: %s",
 			format.Plural(current.keys, "key"), e.whenFreeText(view, a), deleteCommand(name))
 	case current.proof != fsmpb.Proof_KIND_UNSPECIFIED:
 		e.post(name, current.uid, false, EventKeysProven,
 			"the pod can no longer sign with its %s (%s; proven by %s): they become free%s",
 			format.Plural(current.keys, "key"), a.GetProof().GetDetail(), a.GetProof().GetBy(), e.whenFreeText(view, a))
 	default:
-		e.post(name, current.uid, true, EventKeysRest, "%s quarantined (%s): %s. What ends the quarantine: %s.%s",
+		e.post(name, current.uid, true, EventKeysRest, "%s quarantined (%s): %s. The quarantine ends with: %s.%s",
 			format.Plural(current.keys, "key"), codeOf(a), a.GetDetail(), quarantineEndAdvice(a),
 			recoveryAdvice(name, a))
 	}
@@ -146,7 +146,7 @@ func quarantineEndAdvice(a *fsmpb.Allocation) string {
 func recoveryAdvice(name podName, a *fsmpb.Allocation) string {
 	switch codeOf(a) {
 	case podproof.CodeReleased, podproof.CodeContainerUnknown, podproof.CodeOtherKubernetes:
-		return " With a lease, this pod never signs again until you delete it: " + deleteCommand(name)
+		return " If this pod uses a lease, it cannot sign again, and you must delete it: " + deleteCommand(name)
 	}
 	return ""
 }
@@ -190,7 +190,7 @@ func (e *keyEvents) postWaiting(view *fsm.View, name podName, current *keyState,
 		return
 	}
 	e.post(name, waiter.uid, true, EventKeysWaiting,
-		"waiting for %d quarantined keys of the previous pod (UID %s; %s): %s. What ends the quarantine: %s",
+		"waiting for %d quarantined keys of the previous pod (UID %s; %s): %s. The quarantine ends with: %s",
 		waiter.keys, current.uid, codeOf(a), a.GetDetail(), quarantineEndAdvice(a))
 }
 
@@ -205,7 +205,7 @@ func (e *keyEvents) updateTerminating(a *fsmpb.Allocation, d podproof.Decision) 
 	if period, posted := e.unreachable[uid]; !posted || e.w.isRepeatDue(period) {
 		e.unreachable[uid] = e.w.period()
 		e.post(podName{a.GetPod().GetNamespace(), a.GetPod().GetName()}, uid, true, EventKeysHeld,
-			"the pod keeps its %s (%s): %s. What releases them: %s",
+			"the pod keeps its %s (%s): %s. The keys are released by: %s",
 			format.Plural(len(a.GetKeys()), "key"), d.Code, d.Detail,
 			strings.Join(podproof.EndedBy(d.Code, describeHolder(a)), "; or "))
 	}

@@ -168,7 +168,7 @@ func (p *eventPoster) post(ctx context.Context, e *core.Event) {
 	}
 	p.w.metrics.events.WithLabelValues(e.Reason, result).Inc()
 	if result != "posted" {
-		p.w.log.Debug("Event not posted",
+		p.w.log.Debug("cannot post Kubernetes Event",
 			"pod", format.PodName(e.Namespace, e.InvolvedObject.Name), "reason", e.Reason,
 			"error", explain(err).detail, "took", time.Since(began))
 	}

@@ -52,7 +52,8 @@ func (e unwatchedPods) String() string {
 		names = names[:maxNamed]
 	}
 	return fmt.Sprintf(
-		"%s keys in unwatched namespaces: %s%s; their keys stay assigned until keysteward release --confirm-stopped",
+		"%s keys in unwatched namespaces: %s%s; "+
+			"their keys stay assigned until you run keysteward release --confirm-stopped",
 		format.Count(e.pods, "pod holds", "pods hold"), strings.Join(names, ", "), more)
 }
 

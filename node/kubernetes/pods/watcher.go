@@ -115,7 +115,8 @@ func (w *Watcher) setIdentity(identity string) {
 	}
 	previous := w.identity
 	if previous != "" {
-		w.log.Error("API server of another cluster: cached pods discarded", "was", previous, "is", identity)
+		w.log.Error(
+			"API server belongs to another Kubernetes cluster: cached pods discarded", "was", previous, "is", identity)
 	}
 	w.identity = identity
 	clear(w.pods)

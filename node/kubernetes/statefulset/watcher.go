@@ -108,7 +108,7 @@ func (w *Watcher) logProblem(ctx context.Context, err error) {
 	case changed && err != nil:
 		w.cfg.Logger.Warn("replica count unknown: no members are removed", "statefulset", w.String(), "error", text)
 	case changed:
-		w.cfg.Logger.Info("replica count known again", "statefulset", w.String())
+		w.cfg.Logger.Info("replica count available again", "statefulset", w.String())
 	}
 }
 

@@ -14,7 +14,7 @@
 {{- fail "leaderService needs pods: with pods [], the leader may not label its pod. Use service and publicNames instead" -}}
 {{- end -}}
 {{- if and .Values.logicalClouds.enabled .Values.logicalClouds.disabled -}}
-{{- fail "logicalClouds: enabled and disabled exclude each other" -}}
+{{- fail "logicalClouds: enabled and disabled are mutually exclusive" -}}
 {{- end -}}
 {{- if and .Values.withoutKek (not .Values.extraSeal) -}}
 {{- fail "withoutKek needs extraSeal: a cluster needs at least one key-encryption key" -}}
@@ -107,7 +107,7 @@ lookup, which returns nothing in `helm template` and other renderers.
 {{- end -}}
 {{- /* A ready pod shows that the installed domain works. Without one, a change is safe: a member that has data never bootstraps. */ -}}
 {{- if dig "status" "readyReplicas" 0 $set -}}
-{{- fail (printf "clusterDomain %s: clusterDomain cannot change while a pod is ready, because the members reach each other under the installed one. Keep that value, or see \"No pod starts\" in docs/start/kubernetes.md. Installed: %s" $.Values.clusterDomain $arg) -}}
+{{- fail (printf "clusterDomain %s: clusterDomain cannot change while a pod is ready, because the members use the installed domain to reach each other. Keep that value, or see \"No pod starts\" in docs/start/kubernetes.md. Installed: %s" $.Values.clusterDomain $arg) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -56,7 +56,7 @@ certificate can have is left out, because a release that has one must still upgr
 {{- end -}}
 {{- end -}}
 {{- if has (int .Values.service.publicPort) (list 8200 9000) -}}
-{{- fail (printf "service.publicPort %d: 8200 is the API's port already, and 9000 is the signer's; set another one, or 0" (int .Values.service.publicPort)) -}}
+{{- fail (printf "service.publicPort %d: the API already uses port 8200, and the signer uses 9000; set another port, or 0" (int .Values.service.publicPort)) -}}
 {{- end -}}
 {{- end -}}
 

@@ -46,7 +46,7 @@ People's browsers and programs must trust the API's CA: see "Public address" in 
 {{- if and $hosts (not (include "keysteward.proxied" .)) (not .Values.certManager.enabled) }}
 {{- if .Values.secrets.apiTls }}
 
-Unless a proxy has a certificate of its own, yours in the Secret {{ .Values.secrets.apiTls }} must be valid for {{ $hosts }}.
+The certificate in the Secret {{ .Values.secrets.apiTls }} must be valid for {{ $hosts }}, unless a proxy serves its own certificate.
 {{- else if not (include "keysteward.hasNewPublicHost" .) }}
 {{- else if include "keysteward.renews" . }}
 

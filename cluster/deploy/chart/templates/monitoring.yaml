@@ -102,7 +102,7 @@ with "namespace", or with "namespace, pod".
     labels: {severity: critical}
     annotations:
       summary: Prometheus cannot scrape any Keysteward node
-      description: No other alert can fire. If the nodes run, the scrape token may have expired, or a restore has suspended it.
+      description: No other alert can fire. If the nodes are running, the scrape token may have expired or been suspended by a restore.
   - alert: KeystewardNoLeader
     runbook: no-leader
     expr: min by (namespace) (keysteward_attention{ {{- $own }},code="no-leader"}) > 0
@@ -126,7 +126,7 @@ with "namespace", or with "namespace, pod".
     labels: {severity: critical}
     annotations:
       summary: '{{ "{{ $labels.pod }} cannot use a key-encryption key" }}'
-      description: It can neither sign nor lead, or will not be able to after a restart. See `keysteward seal status`.
+      description: The node cannot sign or lead, either now or after its next restart. See `keysteward seal status`.
   - alert: KeystewardRestoreOpen
     runbook: restore-a-backup
     expr: max by (namespace) (keysteward_restore_open{ {{- $own -}} }) == 1
@@ -154,8 +154,8 @@ with "namespace", or with "namespace, pod".
     for: 5m
     labels: {severity: warning}
     annotations:
-      summary: Execution client gets no new blocks
-      description: Nothing new is signed. Check its beacon node and its peers.
+      summary: Execution client receives no new blocks
+      description: No new deposits or stake changes are signed. Check the client's beacon node and peers.
   - alert: KeystewardExecutionClientSyncing
     expr: max by (namespace) (keysteward_execution_client_syncing{ {{- $own -}} }) == 1
     for: 15m
@@ -174,7 +174,7 @@ with "namespace", or with "namespace, pod".
     for: 2m
     annotations:
       summary: A beacon node cannot be used
-      description: "Without one, slashings are not noticed and exits fail. `keysteward status` names it."
+      description: "Without a working beacon node, slashings are not noticed and exits fail. `keysteward status` names the node."
   - alert: KeystewardValidatorSlashed
     annotations:
       summary: A validator was slashed
@@ -195,7 +195,7 @@ with "namespace", or with "namespace, pod".
     for: 30s
     annotations:
       summary: Keys of a shared pool lack working validator clients
-      description: "Keys without any client miss every duty. `keysteward status` names the pool, and `keysteward pools get` its pods."
+      description: "Keys without any client miss every duty. `keysteward status` names the pool, and `keysteward pools get` lists its pods."
   # Proxies run in the validators' namespaces. Only they see the requests that reach no node.
   - alert: KeystewardProxyUnanswered
     expr: >-
@@ -205,7 +205,7 @@ with "namespace", or with "namespace, pod".
     labels: {severity: warning}
     annotations:
       summary: '{{ "No node answers signing requests of {{ $labels.namespace }}/{{ $labels.pod }}" }}'
-      description: These duties are missed, unless another pod does them. The log of its signer-proxy has the reason.
+      description: These duties are missed, unless another pod performs them. The log of its signer-proxy has the reason.
   # A pod can take four epochs to start or to stop.
   - alert: KeystewardProxyNotReady
     expr: min by (namespace, pod) (keysteward_proxy_ready) == 0
@@ -220,7 +220,7 @@ with "namespace", or with "namespace, pod".
     labels: {severity: warning}
     annotations:
       summary: '{{ "The signers of {{ $labels.namespace }}/{{ $labels.pod }} belong to different clusters" }}'
-      description: One of its addresses is no member, and gets the pod's token. The log of its signer-proxy names the clusters.
+      description: One of the signer addresses is not a member of this cluster, but receives the pod's token. The log of the signer-proxy names the clusters.
   - alert: KeystewardPoolStopped
     runbook: duties-are-missed
     annotations:
@@ -246,14 +246,14 @@ with "namespace", or with "namespace, pod".
     annotations:
       summary: The beacon nodes do not confirm attestations
       description: >-
-        A refused attestation costs little, and one for an invalid chain can cost most of the stake. The command
-        keysteward status shows what each beacon node sees.
+        A refused attestation costs little, but an attestation for an invalid chain can cost most of the stake.
+        `keysteward status` shows what each beacon node sees.
   - alert: KeystewardSigningPaused
     runbook: signing-is-paused
     for: 5m
     annotations:
       summary: Signing is paused
-      description: "Validators miss their duties until `keysteward resume`. `keysteward pause --list` says who paused what, and why."
+      description: "Validators miss their duties until you run `keysteward resume`. `keysteward pause --list` shows who paused what, and why."
   # Excludes unconfirmed imported keys, and keys whose quarantine has a known end.
   - alert: KeystewardKeysRest
     runbook: keys-stay-in-quarantine
@@ -282,7 +282,7 @@ with "namespace", or with "namespace, pod".
     annotations:
       summary: '{{ "{{ $labels.pod }} cannot watch pods" }}'
       description: >-
-        Keys stay assigned meanwhile. See the label code of keysteward_pod_watch_up, /readyz and the log.
+        Keys stay assigned until the watch recovers. For the reason, see /readyz, the log, or the label code of keysteward_pod_watch_up.
   # Non-voting, removed with its old volume, sealed, or lagging.
   - alert: KeystewardNotReady
     expr: min by (namespace, pod, check) (keysteward_ready{ {{- $own -}} }) == 0
@@ -363,7 +363,7 @@ with "namespace", or with "namespace, pod".
     for: 2m
     annotations:
       summary: People cannot sign in with the identity provider
-      description: "Their kubectl stops working after their sessions end. `keysteward status` names the cause."
+      description: "kubectl stops working for them after their sessions end. `keysteward status` names the cause."
   # Former leaders keep their old value, so the newest one counts. 0: there never was a backup.
   - alert: KeystewardBackupLate
     expr: >-
@@ -374,7 +374,7 @@ with "namespace", or with "namespace, pod".
     labels: {severity: warning}
     annotations:
       summary: Scheduled backup is overdue
-      description: There was none for twice the interval. See `keysteward backup status` and the leader's log.
+      description: No backup has succeeded for twice the backup interval. See `keysteward backup status` and the leader's log.
   # Works without the kubelet's metrics.
   - alert: KeystewardDiskTooLow
     runbook: a-disk-is-full
@@ -397,7 +397,7 @@ with "namespace", or with "namespace, pod".
     for: 5m
     annotations:
       summary: A member has a slow disk
-      description: "Signatures and elections that need it are late. `keysteward status` names the member."
+      description: "Signatures and elections that depend on this member are delayed. `keysteward status` names the member."
   - alert: KeystewardMemberUndialable
     runbook: a-member-cannot-be-dialed
     for: 1m
@@ -440,7 +440,7 @@ with "namespace", or with "namespace, pod".
     labels: {severity: warning}
     annotations:
       summary: Outcome of changes is unknown
-      description: The loss of a leader causes a few, but not for 15 minutes. See the logs.
+      description: A few unknown outcomes are normal after a leader is lost, but these have continued for 15 minutes. See the logs.
   - alert: KeystewardSnapshotFails
     expr: sum by (namespace, pod) (increase(keysteward_snapshot_duration_seconds_count{ {{- $own }},result="failed"}[1h])) > 0
     labels: {severity: warning}
@@ -457,7 +457,7 @@ with "namespace", or with "namespace, pod".
   - alert: KeystewardTwoValidators
     annotations:
       summary: A validator client asks for slashable signatures, or for keys of another pod
-      description: "The remote signer refuses it, but a copy of its keys elsewhere would be slashed. `keysteward status` names the pod."
+      description: "The remote signer refuses these requests, but if a copy of the keys signs elsewhere, the validators are slashed. `keysteward status` names the pod."
   # The excluded types are requested by the thousand, mostly ahead of time, and the signer lets them wait behind duties.
   - alert: KeystewardSignaturesSlow
     expr: >-
@@ -474,7 +474,7 @@ with "namespace", or with "namespace, pod".
     labels: {severity: warning}
     annotations:
       summary: A pod waits too long for keys
-      description: "`keysteward deposits list` shows why deposits wait, /assignments which pods wait."
+      description: "`keysteward deposits list` shows why deposits wait, and /assignments shows which pods wait."
   - alert: KeystewardKubernetesClusterUnusable
     expr: max by (namespace, provider, cluster) (keysteward_kubernetes_cluster_state{ {{- $own }},state!="ready"}) == 1
     for: 5m
@@ -494,14 +494,14 @@ with "namespace", or with "namespace, pod".
     labels: {severity: critical}
     annotations:
       summary: '{{ "Keysteward needs attention: {{ $labels.code }}" }}'
-      description: "Stake or fees are at risk. `keysteward status` and the page show what is wrong and what to do."
+      description: "Stake or fees are at risk. `keysteward status` and the web page show what is wrong and what to do."
   - alert: KeystewardNeedsAttention
     others: warning
     for: 5m
     labels: {severity: warning}
     annotations:
       summary: '{{ "Keysteward needs attention: {{ $labels.code }}" }}'
-      description: "`keysteward status` and the page show what is wrong and what to do."
+      description: "`keysteward status` and the web page show what is wrong and what to do."
   - alert: KeystewardDiskLow
     runbook: a-disk-is-full
     expr: >-

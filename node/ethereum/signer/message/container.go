@@ -89,7 +89,8 @@ func (p progressive) read(r *reader) ([32]byte, *Error) {
 		return [32]byte{}, err
 	}
 	if r.ignored > ignored {
-		r.doubt = "the message has fields that Gloas lacks" // Later forks extend such containers.
+		// Later forks extend such containers.
+		r.doubt = "the message has fields that Gloas does not define"
 	}
 	tree := ssz.NewProgressiveTree()
 	for _, root := range roots[:len(p)] {

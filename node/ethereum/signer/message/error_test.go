@@ -38,7 +38,7 @@ func TestInvalidRequestsAreRejected(t *testing.T) {
 		"two types":    {change(`"type"`, `"type":"ATTESTATION","type"`), Malformed, "type: duplicate"},
 		"exit": {
 			`{"type":"voluntary_exit"}`, NotSigned,
-			"type: VOLUNTARY_EXIT is not signed here: exits are signed with keysteward keys exit",
+			"type: VOLUNTARY_EXIT is not signed here: use keysteward keys exit",
 		},
 		"deposit": {`{"type":"DEPOSIT"}`, NotSigned, "DEPOSIT"},
 		"bid":     {`{"type":"EXECUTION_PAYLOAD_BID"}`, NotSigned, "only builders"},

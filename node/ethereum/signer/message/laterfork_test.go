@@ -29,7 +29,7 @@ func TestMessageOfAnUnknownForkNeedsItsSigningRoot(t *testing.T) {
 		if known.Type == TypeExecutionPayloadEnvelope {
 			_, err = Parse(bytes.Replace(body, []byte(`"gas_used"`), []byte(`"new_field":"1","gas_used"`), 1),
 				recordedFork)
-			require.ErrorContains(t, err, "fields that Gloas lacks")
+			require.ErrorContains(t, err, "fields that Gloas does not define")
 		}
 	}
 	require.True(t, refused[TypeExecutionPayloadEnvelope] && refused[TypeAggregateAndProofV2], refused)

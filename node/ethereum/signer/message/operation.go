@@ -130,7 +130,7 @@ func (r *operationRequest) deposit(op *Operation, network Network) *Error {
 	case err != nil || len(d.Pubkey) != len(op.Deposit.PublicKey) || len(d.Credentials) != len(op.Deposit.Credentials):
 		return malformed("expected pubkey, withdrawal_credentials and amount").withField("deposit")
 	case !bytes.Equal(d.Version, network.GenesisForkVersion[:]):
-		return malformed("expected the genesis_fork_version 0x%x: with another one the stake is lost",
+		return malformed("expected the genesis_fork_version 0x%x: a deposit with another version loses the stake",
 			network.GenesisForkVersion).withField("deposit")
 	}
 	op.Deposit = validator.DepositData{

@@ -33,10 +33,10 @@ const (
 // unsupportedTypes lists the request types of the Web3Signer API that this signer rejects, each
 // with the reason for the error message.
 var unsupportedTypes = map[Type]string{
-	"VOLUNTARY_EXIT": "exits are signed with keysteward keys exit, " +
-		"or with --signer-operations for callers that name no pod",
-	"DEPOSIT": "deposits are signed with keysteward keys generate, " +
-		"or with --signer-operations for admins that name no pod",
+	"VOLUNTARY_EXIT": "use keysteward keys exit, " +
+		"or start the servers with --signer-operations and send the request without a pod",
+	"DEPOSIT": "use keysteward keys generate, " +
+		"or start the servers with --signer-operations and send the request as an admin without a pod",
 	"EXECUTION_PAYLOAD_BID": "only builders sign bids",
 }
 

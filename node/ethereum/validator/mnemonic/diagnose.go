@@ -31,7 +31,8 @@ func diagnose(typed []string) error {
 	case !validCount(len(typed)):
 		return errors.New(count)
 	case len(wrong) == 0:
-		return errors.New("wrong checksum: a word is wrong or in the wrong place; words in columns need their numbers")
+		return errors.New(
+			"wrong checksum: a word is wrong or in the wrong place; if the words are in columns, number them")
 	case !mistyped:
 		return fmt.Errorf(
 			"%d of %d words are not in the closest word list of BIP-39: check that this is the right file",

@@ -51,7 +51,7 @@ func wordsOf(text string) ([]string, error) {
 		number, err := strconv.Atoi(match[1])
 		if err != nil || number > 2*maxWords {
 			return nil, errors.New(
-				"a number is not the position of a word: keep only the words and their numbers in the file")
+				"the file has a number that is not the position of a word: keep only the words and their numbers")
 		}
 		labels = append(labels, label{number, len(words)})
 	}
@@ -114,7 +114,7 @@ func orderByNumbers(words []string, labels []label) ([]string, error) {
 		place++
 	}
 	if missing := slices.Index(sorted, ""); missing >= 0 {
-		return nil, fmt.Errorf("%d words, and none has number %d: number each word once, and remove other text",
+		return nil, fmt.Errorf("found %d words, but none with number %d: number each word once, and remove other text",
 			len(words), missing+first)
 	}
 	return sorted, nil

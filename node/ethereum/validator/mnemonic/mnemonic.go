@@ -49,7 +49,8 @@ func Parse(text string) (string, error) {
 		return readings[0], nil
 	}
 	return "", fmt.Errorf(
-		"ambiguous: it is valid in %s, with different keys: write the words in full, with their accents",
+		"ambiguous: the words are valid in %s, and each language gives different keys: "+
+			"write the words in full, with their accents",
 		strings.Join(languages, " and "))
 }
 

@@ -61,7 +61,7 @@
 {{- end }}
 {{- $args = concat $args $client.customNetworkArgs }}
 {{- else if and $custom $client.customNetworkArgs (not .Values.extraArgs) (regexMatch `\.Values\.network\b` (toJson $client.args)) }}
-{{- fail (printf "%s needs the files of the network custom: set networkConfigMap to a ConfigMap with its config.yaml" .Values.client) }}
+{{- fail (printf "%s needs the files of the custom network: set networkConfigMap to a ConfigMap with its config.yaml" .Values.client) }}
 {{- end }}
 {{- toJson $args }}
 {{- end }}

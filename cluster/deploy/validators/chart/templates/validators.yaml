@@ -28,7 +28,7 @@ metadata:
   name: {{ $ca | quote }}
   labels: {{ $labels }}
 data:
-  ca.crt: {{ required (printf "keysteward.caFrom: cannot read ca.crt of the Secret %s: install Keysteward first. helm template and Argo CD can read no Secret: set keysteward.caFrom to \"\", and create the ConfigMap of keysteward.caConfigMap" .) $certificate | b64dec | quote }}
+  ca.crt: {{ required (printf "keysteward.caFrom: cannot read ca.crt of the Secret %s: install Keysteward first. helm template and Argo CD cannot read Secrets: with them, set keysteward.caFrom to \"\", and create the ConfigMap of keysteward.caConfigMap" .) $certificate | b64dec | quote }}
 {{- end }}
 ---
 apiVersion: policy/v1

@@ -235,7 +235,7 @@ func (c *Client) FeeRecipientOf(ctx context.Context, b *Block) (Address, error) 
 	}
 	revealed := envelope.Data.Message.Payload
 	if revealed.BlockHash != b.Bid.BlockHash {
-		return Address{}, fmt.Errorf("beacon node %s serves another payload than the block's", c.Origin)
+		return Address{}, fmt.Errorf("beacon node %s returned a payload that does not match the block", c.Origin)
 	}
 	return revealed.FeeRecipient, nil
 }

@@ -83,7 +83,7 @@ func (k *Committees) SlotOf(index uint64) (slot uint64, due bool) {
 	return k.FirstSlot + uint64(k.positions[index]) - 1, true
 }
 
-var errOtherCommittees = errors.New("the bits of an attestation do not fit the committees")
+var errOtherCommittees = errors.New("the bits of an attestation do not match the committees")
 
 // AddVoters adds to voters the validators whose votes the attestation contains. The attestation has
 // one aggregation bit for each member of its committees, in committee order.

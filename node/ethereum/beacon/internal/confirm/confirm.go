@@ -254,7 +254,8 @@ func (c *Confirmer) Confirm(ctx context.Context, v Vote, now time.Time) error {
 			return ErrAskAgain
 		}
 		c.metrics.undecided.Inc()
-		return fmt.Errorf("%w: the beacon nodes have no block of slot %d, and its attestations are not due: %w",
+		return fmt.Errorf(
+			"%w: the beacon nodes have no block for slot %d, and attestations for that slot are not due yet: %w",
 			err, v.Slot, ctx.Err())
 	}
 }
@@ -418,12 +419,12 @@ func (c *Confirmer) explain(v Vote, present uint64) string {
 		case node.syncing:
 			views[i] = node.name + " is syncing"
 		case node.dissents:
-			views[i] = node.name + " is silent and last disagreed"
+			views[i] = node.name + " is silent, and its last answer disagreed"
 		default:
 			views[i] = node.name + " is silent"
 		}
 	}
-	return fmt.Sprintf("source %s and target %s need %d of %d beacon nodes: %s",
+	return fmt.Sprintf("source %s and target %s must be confirmed by %d of %d beacon nodes: %s",
 		v.Source, v.Target, c.Needed, len(views), strings.Join(views, ", "))
 }
 

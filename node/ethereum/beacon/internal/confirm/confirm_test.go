@@ -213,7 +213,7 @@ func TestRefusalHasTheViewOfEachBeaconNode(t *testing.T) {
 	withJury(t, Confirmation{3, Enforce}, []string{right, wrong, isSyncing, isDown}, func(j *jury) {
 		_, err := j.vote(right)
 		require.EqualError(j.t, err, "attestation not confirmed: "+
-			"source 9/0x61000000 and target 10/0x61000000 need 3 of 4 beacon nodes: 0 agrees, "+
+			"source 9/0x61000000 and target 10/0x61000000 must be confirmed by 3 of 4 beacon nodes: 0 agrees, "+
 			"1 has source 9/0x62000000 and target 10/0x62000000, 2 is syncing, 3 is silent")
 		require.Equal(j.t, []string{ViewDiffers, ViewDiffers, ViewSyncing, ViewSilent}, j.states())
 		j.become(right, right, right, right)

@@ -74,7 +74,7 @@ func NewForkVersions(
 	}
 	enforced := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "keysteward_enforced_fork_epoch",
-		Help: "Epoch of the latest fork whose former version the signer refuses, or -1 if none.",
+		Help: "Epoch of the latest fork from which the signer refuses the previous fork version, or -1 if none.",
 	}, f.enforcedEpoch)
 	if err := n.Config.Metrics.Register(enforced); err != nil {
 		return nil, fmt.Errorf("metric of fork versions: %w", err)

@@ -128,13 +128,13 @@ type confirmMetrics struct {
 }
 
 var descView = gauge.Desc("beacon_node_view",
-	"1 for what a beacon node last said about source and target: agrees, differs, syncing, silent, not-asked.",
+	"1 for the result of a beacon node's last check of source and target: agrees, differs, syncing, silent, not-asked.",
 	"host", "state")
 
 func newConfirmMetrics(registry prometheus.Registerer, c *Confirmer) (*confirmMetrics, error) {
 	checks := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Namespace: "keysteward", Name: "attestation_checks_total",
-		Help: "Attestations by what the beacon nodes said: confirmed, unconfirmed, disputed, undecided.",
+		Help: "Attestations checked with the beacon nodes, by result: confirmed, unconfirmed, disputed, undecided.",
 	}, []string{"result"})
 	m := &confirmMetrics{
 		confirmer:   c,

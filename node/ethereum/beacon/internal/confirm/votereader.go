@@ -113,10 +113,11 @@ func (r *VoteReader) awaitBlockOrDeadline(ctx context.Context, q VoteQuery) (uin
 // because it rejects an invalid chain, and one failed request must not end its objection.
 func (r *VoteReader) recall(slot, head uint64) (*Vote, error) {
 	if head != r.behind.head {
-		return nil, fmt.Errorf("%w: its head is slot %d, and it is slot %d", beaconapi.ErrSyncing, head, slot)
+		return nil, fmt.Errorf(
+			"%w: its head is at slot %d, but the current slot is %d", beaconapi.ErrSyncing, head, slot)
 	}
 	if r.behind.err != nil {
-		return nil, fmt.Errorf("%w: its head is slot %d, and its only request has failed: %s",
+		return nil, fmt.Errorf("%w: its head is at slot %d, and the request for its vote failed: %s",
 			beaconapi.ErrSyncing, head, r.behind.err.Error())
 	}
 	vote := *r.behind.vote

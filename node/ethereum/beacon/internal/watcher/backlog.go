@@ -95,7 +95,7 @@ func (w *Watcher) evaluateNext(ctx context.Context, c *beaconapi.Client, s keyst
 	case r == nil, errors.Is(err, context.DeadlineExceeded):
 		w.skipHalf(present, err)
 	default:
-		w.log.Warn("missed proposals or sync duties of an epoch not read", "epoch", epoch, "reason", err)
+		w.log.Warn("cannot read missed proposals or sync duties: skipping epoch", "epoch", epoch, "reason", err)
 		w.next++
 	}
 	return nil

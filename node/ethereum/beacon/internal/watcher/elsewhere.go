@@ -75,7 +75,8 @@ func (w *Watcher) pauseKeysActiveElsewhere(
 			active = append(active, found...)
 			continue
 		}
-		w.log.Error("many keys seem to run elsewhere: none paused", "pool", pool, "keys", len(found), "epoch", r.epoch)
+		w.log.Error(
+			"too many keys seem to run elsewhere: none were paused", "pool", pool, "keys", len(found), "epoch", r.epoch)
 		tooMany[pool] = len(found)
 	}
 	return tooMany, w.reportActivity(ctx, s, r.epoch, active, nil)

@@ -26,8 +26,8 @@ func newDutyMetrics(registry prometheus.Registerer) (*dutyMetrics, error) {
 		}, []string{"pool", "pod_namespace", "pod_name", "duty", "result"}),
 		payments: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "keysteward", Name: "chain_doubtful_payments_total",
-			Help: "Blocks that paid another address than their pool's fee recipient (elsewhere), " +
-				"may have (unknown), or paid nobody (no-payload).",
+			Help: "Blocks that may not have paid their pool's fee recipient, by result: " +
+				"elsewhere (paid another address), unknown, no-payload (paid nobody).",
 		}, []string{"pool", "result"}),
 		epoch: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Namespace: "keysteward",

@@ -64,7 +64,7 @@ func (w *Watcher) paymentOf(
 	}
 	v, err := w.evaluatePayment(ctx, c, b, fees)
 	if err != nil {
-		w.log.Warn("cannot check who was paid for a block", "slot", b.Slot, "reason", err)
+		w.log.Warn("cannot check the fee recipient of a block", "slot", b.Slot, "reason", err)
 	}
 	if err != nil || (v.result == paidElsewhere && fees.uncertain) {
 		return paymentVerdict{result: paymentUnknown}

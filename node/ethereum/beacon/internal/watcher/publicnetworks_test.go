@@ -42,7 +42,7 @@ func TestSkippingTheCheckIsAdvisedOnlyOnCustomNetworks(t *testing.T) {
 			w.attests = fewVote
 			w.until(12)
 			w.nextSlot()
-			require.ErrorContains(t, w.checkRestored(), "votes of only")
+			require.ErrorContains(t, w.checkRestored(), "validators voted on this chain")
 			return w.checkRestored().Error()
 		},
 		"quarantine with few votes": func(t *testing.T, onNetwork func(*watched)) string {
@@ -52,7 +52,7 @@ func TestSkippingTheCheckIsAdvisedOnlyOnCustomNetworks(t *testing.T) {
 			w.attests = fewVote
 			w.confirm(true)
 			w.until(15)
-			require.Contains(t, w.watcher.Summary().Problem, "votes of only")
+			require.Contains(t, w.watcher.Summary().Problem, "validators voted on this chain")
 			return w.watcher.Summary().Problem
 		},
 	}

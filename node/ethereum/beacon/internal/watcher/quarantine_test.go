@@ -94,7 +94,7 @@ func TestBeaconNodeWithoutEvidenceClearsAndPausesNothing(t *testing.T) {
 		problem string
 	}{
 		"down":            {func(w *watched) { w.node.Intercept = down }, ""},
-		"behind":          {func(w *watched) { w.node.Lag = watchedSlots + 1 }, "its head is slot 75"},
+		"behind":          {func(w *watched) { w.node.Lag = watchedSlots + 1 }, "its head is at slot 75"},
 		"syncing":         {func(w *watched) { w.node.Syncing = true }, ""},
 		"optimistic head": {replace("headers", `optimistic":false`, `optimistic":true`), "optimistic"},
 		"no attestations": {replace("blocks", `"attestations"`, `"votes"`), "no list of attestations"},
@@ -102,7 +102,7 @@ func TestBeaconNodeWithoutEvidenceClearsAndPausesNothing(t *testing.T) {
 			replace("/committees", `"validators":[`, `"validators":[],"others":[`), "lists no committee",
 		},
 		"longer bits": {
-			replace("blocks", `"aggregation_bits":"0x`, `"aggregation_bits":"0x00`), "do not fit the committees",
+			replace("blocks", `"aggregation_bits":"0x`, `"aggregation_bits":"0x00`), "do not match the committees",
 		},
 		"liveness fails": {
 			func(w *watched) { w.node.Intercept = beacontest.Refuse("/liveness/", http.StatusInternalServerError) },

@@ -49,7 +49,7 @@ func TestRestoreIsCheckedTwoSlotsAfterAWholeEpoch(t *testing.T) {
 	w.onChain = func(epoch, _ uint64) bool { return epoch == 10 }
 	w.until(12)
 	require.ErrorIs(t, w.checkRestored(), ErrRunning)
-	require.ErrorContains(t, w.checkRestored(), "can be checked at 1970-01-01T00:00:50Z")
+	require.ErrorContains(t, w.checkRestored(), "wait until 1970-01-01T00:00:50Z")
 	require.NotErrorIs(t, w.checkRestored(), ErrActive)
 	w.nextSlot()
 	require.NoError(t, w.checkRestored())

@@ -241,9 +241,10 @@ func headOf(ctx context.Context, c *beaconapi.Client) (beaconapi.Header, error) 
 func (w *Watcher) checkRecent(c *beaconapi.Client, head beaconapi.Header, present uint64) error {
 	switch {
 	case head.Slot+w.clock.PerEpoch < present:
-		return fmt.Errorf("%w: its head is slot %d, and it is slot %d", beaconapi.ErrSyncing, head.Slot, present)
+		return fmt.Errorf(
+			"%w: its head is at slot %d, but the current slot is %d", beaconapi.ErrSyncing, head.Slot, present)
 	case head.Slot > present+w.clock.PerEpoch:
-		return fmt.Errorf("beacon node %s is at slot %d, the leader's clock at %d: correct the clock",
+		return fmt.Errorf("beacon node %s is at slot %d, but the leader's clock is at slot %d: correct the clock",
 			c.Origin, head.Slot, present)
 	}
 	return nil

@@ -90,7 +90,8 @@ func (w *chainWindow) moveTo(
 			break
 		}
 		if added != nil && b.Slot >= added[len(added)-1].Slot {
-			return nil, fmt.Errorf("block %s from beacon node %s has slot %d, which is not before its child's",
+			return nil, fmt.Errorf(
+				"block %s from beacon node %s has slot %d, which is not before the slot of its child",
 				root.String(), c.Origin, b.Slot)
 		}
 		added = append(added, b)
@@ -287,7 +288,8 @@ func (v *epochVotes) checkConclusive(advice string) error {
 	}
 	if voters := v.included.Count(); 2*voters < v.committees.Active {
 		return fmt.Errorf(
-			"the chain has the votes of only %d of %d validators in epoch %d, so others may vote on another chain: %s",
+			"only %d of %d validators voted on this chain in epoch %d, so the others may be voting on another chain: "+
+				"%s",
 			voters, v.committees.Active, v.epoch, advice)
 	}
 	return nil
