@@ -8703,6 +8703,8 @@ type Meta struct {
 	// The highest fence so far.
 	Fence uint64 `protobuf:"varint,5,opt,name=fence,proto3" json:"fence,omitempty"`
 	// The next derivation index of the seed (EIP-2334).
+	// Invariant: it is above all indexes that were generated or found, except those of offered
+	// keys.
 	NextIndex uint64 `protobuf:"varint,6,opt,name=next_index,json=nextIndex,proto3" json:"next_index,omitempty"`
 	// Despite their names, these four fields hold the last sequence numbers used for keys, requests,
 	// deposits and audit records.
@@ -9167,6 +9169,8 @@ type Pool struct {
 	Settings *PoolSettings `protobuf:"bytes,3,opt,name=settings,proto3" json:"settings,omitempty"`
 	// The number of keys that have ever entered the pool, by a planned deposit, an offer, an import
 	// or a move.
+	// Invariant: it is at least the number of the pool's keys that are not retired. No deposit is
+	// planned beyond the pool's limit.
 	Counted uint64 `protobuf:"varint,4,opt,name=counted,proto3" json:"counted,omitempty"`
 	// A deleted pool keeps its row, because its retired keys refer to it and its count must not be
 	// lost.
@@ -11624,7 +11628,10 @@ func (x *Pod) GetUid() string {
 type Key struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Pubkey []byte                 `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
-	State  KeyState               `protobuf:"varint,2,opt,name=state,proto3,enum=keysteward.fsm.v1.KeyState" json:"state,omitempty"`
+	// Invariant: a key can be free, held, shared or in quarantine only if its deposit is final,
+	// unless it is imported or adopted. A shared pool has no free key that is neither reserved nor
+	// paused.
+	State KeyState `protobuf:"varint,2,opt,name=state,proto3,enum=keysteward.fsm.v1.KeyState" json:"state,omitempty"`
 	// The key was created outside the cluster, so it has no derivation index and no deposit of the
 	// cluster.
 	//
@@ -11645,19 +11652,26 @@ type Key struct {
 	// The ID of the key's Pool is in the upper 16 bits, and the ID of its DepositTerms in the lower
 	// 16 bits. Pool 0 is the default pool. Terms 0 are the settings of the leader that signs the
 	// deposit.
+	// Invariant: the key is only in a request or an allocation of this pool, except for a keystore
+	// that a restore has moved. It is paid for only with these terms, and never by the cluster if
+	// it was offered.
 	Origin uint32 `protobuf:"varint,48,opt,name=origin,proto3" json:"origin,omitempty"`
 	// The derivation index in the seed (EIP-2334).
 	Index uint64 `protobuf:"varint,4,opt,name=index,proto3" json:"index,omitempty"`
 	// The pod whose allocation has the key, whether held or in quarantine.
+	// Invariant: it is set exactly if an allocation lists the key, and no other allocation does.
 	Holder *Pod `protobuf:"bytes,5,opt,name=holder,proto3" json:"holder,omitempty"`
 	// The fencing token, which grows with every change of the holder.
 	Fence uint64 `protobuf:"varint,6,opt,name=fence,proto3" json:"fence,omitempty"`
 	// The key's fence when its last quarantine ended by a proof.
+	// Invariant: it equals fence while the key is free, so every former holder has stopped.
 	ProofFence uint64 `protobuf:"varint,7,opt,name=proof_fence,json=proofFence,proto3" json:"proof_fence,omitempty"`
 	// The pod ("namespace/name") whose request reserves the key.
+	// Invariant: it is set exactly if a request lists the key, and no other request does.
 	ReservedBy string `protobuf:"bytes,8,opt,name=reserved_by,json=reservedBy,proto3" json:"reserved_by,omitempty"`
 	// Why the key is retired: exited, slashed, withdrawn, foreign, restored, canceled,
 	// operator or exported.
+	// Invariant: it is set exactly if the key is retired.
 	RetiredReason string `protobuf:"bytes,9,opt,name=retired_reason,json=retiredReason,proto3" json:"retired_reason,omitempty"`
 	// What was seen, or the operator's explanation. For an exported key it is the ID of the export.
 	RetiredDetail string `protobuf:"bytes,21,opt,name=retired_detail,json=retiredDetail,proto3" json:"retired_detail,omitempty"`
@@ -11902,10 +11916,13 @@ type Request struct {
 	Keys uint32 `protobuf:"varint,2,opt,name=keys,proto3" json:"keys,omitempty"`
 	// The number of keys that this request must reserve. Keys that the pod already holds are not
 	// included.
+	// Invariant: it is at least the length of reserved, and at most keys.
 	Want uint32 `protobuf:"varint,3,opt,name=want,proto3" json:"want,omitempty"`
 	// The reserved keys, in the order in which the pod will get them.
 	Reserved [][]byte `protobuf:"bytes,4,rep,name=reserved,proto3" json:"reserved,omitempty"`
 	// The number of reserved keys that are free.
+	// Invariant: it is below want unless the request is blocked, because a request is granted in
+	// the command that completes it.
 	Ready uint32 `protobuf:"varint,5,opt,name=ready,proto3" json:"ready,omitempty"`
 	Seq   uint64 `protobuf:"varint,6,opt,name=seq,proto3" json:"seq,omitempty"`
 	// Another UID of the pod's name still has an allocation.
@@ -12138,8 +12155,10 @@ type Allocation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Pod   *Pod                   `protobuf:"bytes,1,opt,name=pod,proto3" json:"pod,omitempty"`
 	State AllocationState        `protobuf:"varint,2,opt,name=state,proto3,enum=keysteward.fsm.v1.AllocationState" json:"state,omitempty"`
-	Fence uint64                 `protobuf:"varint,3,opt,name=fence,proto3" json:"fence,omitempty"`
+	// Invariant: it is above 0, and at most Meta.fence.
+	Fence uint64 `protobuf:"varint,3,opt,name=fence,proto3" json:"fence,omitempty"`
 	// The public keys, which always keep their order.
+	// Invariant: the list is not empty, and each key names this pod and UID as its holder.
 	Keys        [][]byte `protobuf:"bytes,4,rep,name=keys,proto3" json:"keys,omitempty"`
 	SinceWallMs int64    `protobuf:"varint,5,opt,name=since_wall_ms,json=sinceWallMs,proto3" json:"since_wall_ms,omitempty"`
 	// The proof of termination, once there is one.
@@ -12162,6 +12181,7 @@ type Allocation struct {
 	// this pod.
 	NodeUid string `protobuf:"bytes,14,opt,name=node_uid,json=nodeUid,proto3" json:"node_uid,omitempty"`
 	// The keys are with the remote signer, so the pod never gets their secrets.
+	// Invariant: each such key has a SigningHistory.
 	Remote bool   `protobuf:"varint,15,opt,name=remote,proto3" json:"remote,omitempty"`
 	Pool   uint32 `protobuf:"varint,16,opt,name=pool,proto3" json:"pool,omitempty"`
 	// The cluster time before which the pod gets no keystores, because one of its keys ran elsewhere,
@@ -12332,8 +12352,10 @@ type SigningHistory struct {
 	Attestation *SignedAttestation `protobuf:"bytes,4,opt,name=attestation,proto3" json:"attestation,omitempty"`
 	// The source epoch with which a former signer may have voted, if it is above the attestation's.
 	// fsm/signing_source.go has the rules.
+	// Invariant: if it is set, it lies strictly between the attestation's source and target.
 	AssumedSource uint64 `protobuf:"varint,5,opt,name=assumed_source,json=assumedSource,proto3" json:"assumed_source,omitempty"`
 	// Limits the source that the next watermark assumes. Only an unknown history has it.
+	// Invariant: no pod holds the key's keystore while it is set.
 	SourceBound *SourceBound `protobuf:"bytes,6,opt,name=source_bound,json=sourceBound,proto3" json:"source_bound,omitempty"`
 	// The key may have had a signer outside the cluster, whatever its origin.
 	WasOutside bool `protobuf:"varint,7,opt,name=was_outside,json=wasOutside,proto3" json:"was_outside,omitempty"`
@@ -12718,16 +12740,19 @@ func (x *RemotePod) GetPod() *Pod {
 
 // Deposit is the deposit for one key.
 type Deposit struct {
-	state       protoimpl.MessageState `protogen:"open.v1"`
-	Pubkey      []byte                 `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
-	State       DepositState           `protobuf:"varint,2,opt,name=state,proto3,enum=keysteward.fsm.v1.DepositState" json:"state,omitempty"`
-	Seq         uint64                 `protobuf:"varint,3,opt,name=seq,proto3" json:"seq,omitempty"`
-	AmountGwei  uint64                 `protobuf:"varint,4,opt,name=amount_gwei,json=amountGwei,proto3" json:"amount_gwei,omitempty"`
-	Credentials []byte                 `protobuf:"bytes,5,opt,name=credentials,proto3" json:"credentials,omitempty"`
-	Signature   []byte                 `protobuf:"bytes,6,opt,name=signature,proto3" json:"signature,omitempty"`
-	ChainId     uint64                 `protobuf:"varint,7,opt,name=chain_id,json=chainId,proto3" json:"chain_id,omitempty"`
-	Account     []byte                 `protobuf:"bytes,8,opt,name=account,proto3" json:"account,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Invariant: a key has at most one deposit, and an imported or adopted key has none.
+	Pubkey      []byte       `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
+	State       DepositState `protobuf:"varint,2,opt,name=state,proto3,enum=keysteward.fsm.v1.DepositState" json:"state,omitempty"`
+	Seq         uint64       `protobuf:"varint,3,opt,name=seq,proto3" json:"seq,omitempty"`
+	AmountGwei  uint64       `protobuf:"varint,4,opt,name=amount_gwei,json=amountGwei,proto3" json:"amount_gwei,omitempty"`
+	Credentials []byte       `protobuf:"bytes,5,opt,name=credentials,proto3" json:"credentials,omitempty"`
+	Signature   []byte       `protobuf:"bytes,6,opt,name=signature,proto3" json:"signature,omitempty"`
+	ChainId     uint64       `protobuf:"varint,7,opt,name=chain_id,json=chainId,proto3" json:"chain_id,omitempty"`
+	Account     []byte       `protobuf:"bytes,8,opt,name=account,proto3" json:"account,omitempty"`
 	// The signed transactions, which all have the same nonce.
+	// Invariant: the list is empty exactly if the deposit is planned. No other deposit or stake
+	// change has this nonce.
 	Attempts []*Attempt `protobuf:"bytes,9,rep,name=attempts,proto3" json:"attempts,omitempty"`
 	// The block that includes the deposit. It is set in the states mined and final.
 	BlockNumber uint64 `protobuf:"varint,10,opt,name=block_number,json=blockNumber,proto3" json:"block_number,omitempty"`
@@ -12735,6 +12760,7 @@ type Deposit struct {
 	// The included transaction. It is set in the states mined and final.
 	TxHash []byte `protobuf:"bytes,12,opt,name=tx_hash,json=txHash,proto3" json:"tx_hash,omitempty"`
 	// The attempts that can never be included, as finalized blocks have proven.
+	// Invariant: their nonces are never used again.
 	Losses []*Loss `protobuf:"bytes,13,rep,name=losses,proto3" json:"losses,omitempty"`
 	// The cluster time at which the deposit last got a nonce. Replacement transactions do not change
 	// it.
@@ -13108,7 +13134,9 @@ type Account struct {
 	ChainId     uint64                 `protobuf:"varint,1,opt,name=chain_id,json=chainId,proto3" json:"chain_id,omitempty"`
 	GenesisHash []byte                 `protobuf:"bytes,2,opt,name=genesis_hash,json=genesisHash,proto3" json:"genesis_hash,omitempty"`
 	Address     []byte                 `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
-	NextNonce   uint64                 `protobuf:"varint,4,opt,name=next_nonce,json=nextNonce,proto3" json:"next_nonce,omitempty"`
+	// Invariant: it is above every nonce in use. Each nonce from first_nonce up to it belongs to
+	// one deposit, to one stake change, or to given_up.
+	NextNonce uint64 `protobuf:"varint,4,opt,name=next_nonce,json=nextNonce,proto3" json:"next_nonce,omitempty"`
 	// While a stop is set, no new nonce is used. It ends when an operator resumes deposits.
 	Stop *Stop `protobuf:"bytes,5,opt,name=stop,proto3" json:"stop,omitempty"`
 	// An operator has confirmed the third-party transactions below this nonce. The field is reset to
