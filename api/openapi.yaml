@@ -38,8 +38,8 @@ info:
     Rate limits are answered 429 with `Retry-After`.
 
     Under `/v2`, an empty or invalid body is answered 400 with the name of the field, and
-    invalid JSON 422. Lists are complete and sorted by name. Names of fields match in any
-    letter case, and with a bearer token a JSON body can have any Content-Type; both except
+    invalid JSON 422. Lists are complete and sorted by name. Field names are case-insensitive, and a
+    request with a bearer token can send JSON with any Content-Type. Neither applies to the routes
     for access tokens.
   license: {name: Apache-2.0, url: "https://www.apache.org/licenses/LICENSE-2.0"}
 servers:
@@ -599,7 +599,7 @@ paths:
       tags: [keys]
       summary: List the pauses of the remote signer
       description: |
-        Limited callers get those that can stop their keys. Roles: admin, operator, auditor, viewer.
+        Limited callers get the pauses that can affect their keys. Roles: admin, operator, auditor, viewer.
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -644,8 +644,8 @@ paths:
       tags: [keys]
       summary: End pauses
       description: |
-        Ends the pauses of exactly these targets; wider and narrower ones stay. 409 for a key
-        that ran elsewhere, without confirmStopped. Roles: admin, operator.
+        Lifts the pauses of exactly these targets; wider and narrower pauses stay. A key that ran elsewhere
+        needs confirmStopped (409 without it). Roles: admin, operator.
       requestBody:
         required: true
         content:
@@ -1447,10 +1447,10 @@ paths:
       tags: [cluster]
       summary: Suspend a person everywhere
       description: |
-        No session of hers is served any more, and her service accounts are deleted. The request
+        The person's sessions are rejected, and their service accounts are deleted. The request
         waits up to 20 seconds for the Kubernetes clusters. Repeating it checks them again.
-        She may still have access if the answer has `pending` or `gaps`. A new `email` is refused
-        with `wrong-state` if the provider gives no addresses, because that could bar everybody.
+        The person may still have access if the answer has `pending` or `gaps`. A new `email` is refused
+        with `wrong-state` if the provider gives no addresses, because that could lock everyone out.
         A restore keeps the suspension. Needs feature level 9. Roles: admin.
       requestBody:
         required: true
@@ -1474,8 +1474,8 @@ paths:
       tags: [cluster]
       summary: Lift a person's suspension
       description: |
-        Name her as the suspension does. From feature level 10 she must sign in again; below it,
-        her sessions work again. 404 if there is no such suspension. Roles: admin.
+        Name the person as the suspension does. From feature level 10 on, the person must sign in again; below
+        it, existing sessions work again. 404 if there is no such suspension. Roles: admin.
       requestBody:
         required: true
         content:
@@ -2004,8 +2004,8 @@ paths:
       description: |
         The node at this address must have no data and have been started with `--peers` of
         this cluster; its name does not matter. It is a `nonvoter` until it has caught up,
-        then becomes a voter automatically. Adding a member again changes nothing. Founding
-        members and nodes that continue their names join without this. 409 `not-let-in` with
+        then becomes a voter automatically. Adding a member again changes nothing. Initial
+        members, and nodes whose names continue their series, join without this call. 409 `not-let-in` with
         the reason if it cannot join. Roles: admin.
       requestBody:
         required: true
@@ -2070,7 +2070,7 @@ paths:
       tags: [cluster]
       summary: Correct the network to which the data belongs
       description: |
-        Replaces the record. Members whose flags contradict it sign, pay and hand out nothing.
+        Replaces the record. Members whose flags contradict it do not sign, pay or assign keys.
         A network that contradicts the leader's flags is answered 409.
         Deposits and signing histories stay as they are. At least one field is required.
         From feature level 12 on, a change that may mean another genesis ends the confirmations
@@ -4193,7 +4193,7 @@ components:
           description: |
             The keys stay in the cluster: the pod gets signatures from the remote signer, so
             `recipient` and `slashingProtection` must be absent. The first request of a pod
-            UID decides this for good (`custody-fixed`).
+            UID decides this permanently (`custody-fixed`).
     Recipient:
       type: object
       additionalProperties: false
@@ -4234,7 +4234,7 @@ components:
         podUid: {type: string}
         state: {$ref: "#/components/schemas/AllocationState"}
         fence: {type: integer, format: int64, description: Fencing token; grows with every change of the allocation.}
-        since: {type: string, format: date-time, description: "Of the last change, by the leader's wall clock."}
+        since: {type: string, format: date-time, description: "Time of the last change, by the leader's wall clock."}
         restsUntil: {type: string, description: "What ends the quarantine, as text to follow \"until\"."}
         rest: {$ref: "#/components/schemas/Rest"}
         holder: {$ref: "#/components/schemas/Rest"}
@@ -4384,7 +4384,7 @@ components:
       additionalProperties: false
       required: [namespaces, payer]
       properties:
-        namespaces: {type: array, items: {type: string}, description: "Whose pods may use the pool; `*` is all. The servers' --pods still applies."}
+        namespaces: {type: array, items: {type: string}, description: "The namespaces whose pods may use the pool; `*` is all. The servers' --pods still applies."}
         payer: {type: string, enum: [cluster, external], x-enum-varnames: [PayerCluster, PayerExternal]}
         withdrawalAddress: {type: string, description: "Required. With the payer `cluster`, the servers' flags must allow it."}
         compounding: {type: boolean, description: "0x02 credentials instead of 0x01."}
@@ -4396,8 +4396,8 @@ components:
           type: array
           items: {$ref: "#/components/schemas/Builder"}
           x-go-type-skip-optional-pointer: false
-          description: "Whom proposers ask for bids from Gloas on; at most 64. `signer-proxy` sets them through the keymanager API. With an empty list, only bids from gossip count. If absent, each validator client uses its own."
-        builderBoostFactor: {type: integer, format: int64, x-go-type-skip-optional-pointer: false, description: "With `builders`: the weight of a bid against the own payload, in percent. 100 if absent."}
+          description: "The builders that proposers ask for bids from Gloas on; at most 64. `signer-proxy` sets them through the keymanager API. With an empty list, only bids from gossip count. If absent, each validator client uses its own."
+        builderBoostFactor: {type: integer, format: int64, x-go-type-skip-optional-pointer: false, description: "With `builders`: the weight of a bid compared with the locally built payload, in percent. 100 if absent."}
         minBidGwei: {type: integer, format: int64, description: "With `builders`: lower bids are ignored."}
         maxKeys: {type: integer, format: int64, description: "The cluster pays for no key once `countedKeys` has reached this."}
         shared: {$ref: "#/components/schemas/PoolSharing"}
@@ -4413,7 +4413,7 @@ components:
         url: {type: string}
         authData: {type: string, description: "What a proposer signs to authenticate: text, or 0x and hexadecimal digits. If absent, the URL's host name, or the short form of its IPv6 address in brackets."}
         pubkeys: {type: array, items: {type: string}, description: "The builders whose bids are accepted from this URL; all if absent."}
-        maxExecutionPaymentGwei: {type: integer, format: int64, description: "How much of a payment that is only promised counts toward a bid. 0 if absent, so that a relay that only promises never wins. 9223372036854775807 means no limit."}
+        maxExecutionPaymentGwei: {type: integer, format: int64, description: "The maximum amount of a promised payment that counts toward a bid. 0 if absent, so that a bid with only a promised payment never wins. 9223372036854775807 means no limit."}
 
     PoolSharing:
       type: object
@@ -4440,15 +4440,15 @@ components:
         countedKeys: {type: integer, format: int64, description: "Keys that the pool ever had with a deposit or an offer, retired and moved ones included."}
         pods: {type: array, items: {$ref: "#/components/schemas/PoolPod"}, description: "Of a shared pool."}
         unservedKeys: {type: integer, format: int64, description: "Keys of a shared pool that are in no working pod, without those that are known to have no duties. Only the leader knows."}
-        keysLackingCopies: {type: integer, format: int64, description: "Such keys that are in fewer working pods than `copies`. Only the leader knows."}
-        keysInOneGroup: {type: integer, format: int64, description: "Such keys whose working pods are all in one group, if the pool has groups. Only the leader knows."}
+        keysLackingCopies: {type: integer, format: int64, description: "Keys of a shared pool that have duties and are in fewer working pods than `copies`. Only the leader knows."}
+        keysInOneGroup: {type: integer, format: int64, description: "Keys of a shared pool that have duties and whose working pods are all in one group, if the pool has groups. Only the leader knows."}
         credentials: {$ref: "#/components/schemas/CredentialCounts"}
         exitsToday: {type: integer, description: "Validators that count toward the servers' --max-exits-per-day."}
         backupSpec:
           allOf: [{$ref: "#/components/schemas/PoolSpec"}]
           x-go-type-skip-optional-pointer: false
           description: The backup's version, while a restore has left the pool disputed. Any `PUT` ends the dispute.
-        warnings: {type: array, items: {type: string}, description: "Settings that are valid, but can be mistakes. After `PUT`, also such effects of the change."}
+        warnings: {type: array, items: {type: string}, description: "Settings that are valid, but can be mistakes. After `PUT`, also effects of the change that may be unintended."}
 
     PoolPod:
       type: object
@@ -4477,14 +4477,14 @@ components:
       properties:
         since: {type: string, format: date-time, description: "When the pod joined or the leader changed. All counts begin then."}
         faults: {type: array, items: {type: string}, description: "no-attestations, lost-block, wrong-votes, skips-blocks, skips-keys or skips-sync. While blocksLanded is 0, an empty list does not show that the pod can propose."}
-        goesLast: {type: boolean, description: "It lost a block within an hour, or its last two, so its requests for blocks wait up to 500 ms for a pod with no loss or an earlier one."}
+        goesLast: {type: boolean, description: "The pod lost a block within an hour, or lost its last two blocks. Its requests for blocks wait up to 500 ms for a pod that has lost none, or lost one earlier."}
         blocksDue: {type: integer, format: int64, description: "Proposals of the keys that it served."}
-        blocksAsked: {type: integer, format: int64, description: "Those for which its request was signed or lost the race."}
+        blocksAsked: {type: integer, format: int64, description: "Blocks for which the pod's request was signed or lost the race."}
         blocksSigned: {type: integer, format: int64, description: "Those that were signed for it."}
-        blocksLanded: {type: integer, format: int64, description: "Those of the signed ones that are in the chain."}
+        blocksLanded: {type: integer, format: int64, description: "Blocks that were signed for the pod and are in the chain."}
         syncDue: {type: integer, format: int64, description: "Sync committee duties, one for each key and epoch with included messages."}
         syncAsked: {type: integer, format: int64, description: "Those for which it asked."}
-        votes: {type: integer, format: int64, description: "Included attestations that were signed for it, of slots in which the other validators were right."}
+        votes: {type: integer, format: int64, description: "Included attestations that were signed for the pod. Only slots in which the other validators voted correctly count."}
         wrongTarget: {type: integer, format: int64, description: "Those with a wrong target."}
         wrongHead: {type: integer, format: int64, description: "Those with only a wrong head."}
         keysUnused: {type: integer, format: int64, description: "Keys with which only other pods have attested for four epochs."}
@@ -4815,7 +4815,7 @@ components:
         suspendedClouds: {type: integer, description: Logical clouds that have a suspended identity.}
         restingKeys: {type: integer, description: Keys without an allocation that are quarantined until the confirmation.}
         adoptedKeys: {type: integer, description: "Adopted keys that are quarantined until `keys confirm-stopped`."}
-        confirmedAdoptedKeys: {type: integer, description: Those of them that are confirmed and only wait.}
+        confirmedAdoptedKeys: {type: integer, description: "Adopted keys that are confirmed, and only wait for their quarantine to end."}
         unplacedKeys: {type: integer, description: "Adopted keys that have no pool until `keys move`."}
         unconfirmedImports: {type: integer, description: "Imported keys that have awaited `keys confirm-stopped` since the restore."}
         listedPods: {type: integer, description: Pods of the backup whose keys are still in quarantine because of the restore.}
@@ -5230,7 +5230,7 @@ components:
       additionalProperties: false
       required: [recipient, sealed]
       properties:
-        pool: {type: string, description: "Of the keys. If it is absent, new keys go to `default`, and from feature level 10 retired ones return to their former pool."}
+        pool: {type: string, description: "The pool for the keys. If it is absent, new keys go to `default`, and from feature level 10 retired ones return to their former pool."}
         recipient: {$ref: "#/components/schemas/Recipient"}
         sealed: {$ref: "#/components/schemas/Sealed"}
     ImportedKeys:
@@ -5306,7 +5306,7 @@ components:
       properties:
         pubkey: {type: string}
         result: {$ref: "#/components/schemas/HistoryResult"}
-        reason: {type: string, description: Why the key was rejected or would be if it were known.}
+        reason: {type: string, description: "Why the key was rejected or, for an unknown key, why it would be rejected."}
     HistoryResult:
       type: string
       description: "`unknown`: the cluster does not have the key."
@@ -5321,7 +5321,7 @@ components:
           description: 1 to 1,000 public keys.
           items: {type: string}
         force: {type: boolean, description: Export keys whose holders may still sign.}
-        exportId: {type: string, description: "Of the export that has just retired the keys, before their new place signs. Without it, the history of a retired key reaches to the end of the present epoch."}
+        exportId: {type: string, description: "ID of the export that has just retired the keys. Send it only before their new signer has signed. Without it, the history of a retired key reaches to the end of the present epoch."}
     ExitPreview:
       type: object
       additionalProperties: false
@@ -5336,7 +5336,7 @@ components:
         syncDutyEndsAt: {type: string, format: date-time, description: "Until when a sync committee can still need the validator, if it exits at `exitsAt`."}
         withdrawableAt: {type: string, format: date-time, description: Earliest time at which the stake can be withdrawn.}
         obstacle: {type: string, description: Why the validator cannot exit now.}
-        warnings: {type: array, items: {type: string}, description: "In a batch, only those that `/v1/key-checks` lacks."}
+        warnings: {type: array, items: {type: string}, description: "In a batch, only the warnings that `/v1/key-checks` does not report."}
     ExitRequest:
       type: object
       additionalProperties: false
@@ -5349,8 +5349,8 @@ components:
       additionalProperties: false
       required: [pubkey, validatorIndex, epoch, signature, submitted]
       properties:
-        obstacle: {type: string, description: "Of an exit that was only signed: why the beacon chain would not accept it now."}
-        warning: {type: string, description: "Of a submitted exit: why no beacon node has accepted it yet. The cluster keeps sending it."}
+        obstacle: {type: string, description: "For an exit that was only signed: why the beacon chain would not accept it now."}
+        warning: {type: string, description: "For a submitted exit: why no beacon node has accepted it yet. The cluster keeps sending it."}
         pubkey: {type: string}
         validatorIndex: {type: integer, format: int64}
         epoch: {type: integer, format: int64}
@@ -5367,7 +5367,7 @@ components:
         named:
           type: boolean
           description: |
-            The operator chose this very key, and not all adopted keys. Only then does an adopted key skip the check
+            The operator named this key, instead of selecting all adopted keys. Only then does an adopted key skip the check
             for activity before genesis, as an imported one does: the others can belong to teams that share the mnemonic.
     PauseTargets:
       type: object
@@ -5460,7 +5460,7 @@ components:
       required: [withdrawalCredentials, byCluster, transaction]
       properties:
         withdrawalCredentials: {type: string}
-        status: {type: string, description: "Of the validator, if the beacon chain was asked and knows it."}
+        status: {type: string, description: "The validator's status, if the beacon chain was asked and knows the validator."}
         balanceGwei: {type: integer, format: int64, description: With status.}
         warnings: {type: array, items: {type: string}}
         requestFeeWei: {type: integer, format: int64, description: "The contract's present fee for a request. The transaction offers more. Absent for a top-up."}
@@ -6146,7 +6146,7 @@ components:
         remarks:
           type: array
           x-go-type-skip-optional-pointer: false
-          description: "What does not work although nothing waits: permissions that match no resource, labels that cannot be set, quotas without the defaults that they need, kubeconfigs that no longer log in, a namespace that a removal kept."
+          description: "Problems that do not block any step: permissions that match no resource, labels that cannot be set, quotas without the defaults that they need, kubeconfigs that no longer log in, a namespace that a removal kept."
           items: {type: string}
         connectivity: {type: string, description: "Available, Retrying or Unknown."}
         resources: {type: array, x-go-type-skip-optional-pointer: false, items: {$ref: "#/components/schemas/CloudResource"}}
@@ -6399,7 +6399,7 @@ components:
         kind: {$ref: "#/components/schemas/ObjectKind"}
         name: {type: string, description: "The name of a pool or pod, or a public key."}
         namespace: {type: string, description: Of a pod.}
-        pool: {type: string, description: "Of a pod or key. Absent for the pool `default`."}
+        pool: {type: string, description: "The pool of a pod or key. Absent for the pool `default`."}
         shared: {type: boolean, description: "It is a shared pool, or belongs to one."}
         keys: {type: integer, description: The number of its keys.}
         lastSigned: {type: string, format: date-time, description: "When its latest attestation was signed. For an old one, this can be the start of its epoch. Absent if it is not known."}
@@ -6551,7 +6551,7 @@ components:
       description: "Keys in quarantine that belong to no pod, such as imported ones. Absent if there are none. Limited callers get those of their pools."
       properties:
         keys: {type: integer}
-        unconfirmed: {type: integer, description: "Those of them that wait for an operator's confirmation."}
+        unconfirmed: {type: integer, description: "Quarantined keys that wait for an operator's confirmation."}
         delayed: {type: integer, description: "Confirmed keys without an expected end. The key's `restsUntil` says what it waits for."}
         endsAt: {type: string, format: date-time, description: "Estimate of when the last of the other keys leaves the quarantine."}
     NamespaceFigures:
@@ -6692,7 +6692,7 @@ components:
     MissReason:
       type: string
       enum: [unassigned, paused, not-asked, refused, not-signed, late, outage, restore, starting, chain, builder, unknown]
-      description: "Why a duty was missed, by what held in its slot. If that is not known, as for keystores, it is unknown for a proposal and absent for attestations. starting: the key had just left its quarantine or changed its pool. chain: the votes of all other validators are missing too. builder: a builder withheld the payload. outage: the cluster had no leader. not-signed is not-asked or refused. late: signed, but not included."
+      description: "Why a duty was missed, judged by the state in its slot. If that is not known, as for keystores, it is unknown for a proposal and absent for attestations. starting: the key had just left its quarantine or changed its pool. chain: the votes of all other validators are missing too. builder: a builder withheld the payload. outage: the cluster had no leader. not-signed is not-asked or refused. late: signed, but not included."
     ChainDuties:
       type: object
       additionalProperties: false
@@ -6703,10 +6703,10 @@ components:
         ended: {type: string, format: date-time, description: "Its end."}
         day: {$ref: "#/components/schemas/DutyCounts"}
         since: {type: string, format: date-time, description: "Start of the first epoch that day includes."}
-        unreadEpochs: {type: integer, description: "Epochs since then that day lacks, because no beacon node served them."}
+        unreadEpochs: {type: integer, description: "Epochs after `since` that are missing from `day`, because no beacon node served them."}
         hours: {type: array, items: {$ref: "#/components/schemas/ChainHour"}, description: "The 24 hours that day sums up, oldest first."}
-        pools: {type: array, items: {$ref: "#/components/schemas/DutyGroup"}, description: "In that epoch; absent if it ended more than four epochs ago."}
-        pods: {type: array, items: {$ref: "#/components/schemas/DutyGroup"}, description: "Likewise; up to 200, the worst first. Without a pod: shared keys, and those that none held for the whole epoch."}
+        pools: {type: array, items: {$ref: "#/components/schemas/DutyGroup"}, description: "Duties of each pool in `epoch`; absent if that epoch ended more than four epochs ago."}
+        pods: {type: array, items: {$ref: "#/components/schemas/DutyGroup"}, description: "Duties of each pod in `epoch`, absent like `pools`; up to 200, the worst first. An entry without a pod has shared keys, or keys that no pod held for the whole epoch."}
         poolDays: {type: array, items: {$ref: "#/components/schemas/PoolDay"}, description: "By name. Each hour counts up to 32 pools."}
         upcoming: {type: array, items: {$ref: "#/components/schemas/Proposal"}, description: "In this epoch and the next."}
         missedProposals: {type: array, items: {$ref: "#/components/schemas/Proposal"}, description: "The last 64 within 24 hours."}
@@ -6776,7 +6776,7 @@ components:
         why: {$ref: "#/components/schemas/MissReason"}
         refusal: {type: string, description: "The signer's reason, if why is refused."}
         paidTo: {type: string, description: "Only in paidElsewhere: who got the fees."}
-        paidBy: {type: string, description: "Only in paidElsewhere, before Gloas: the builder that sent them there."}
+        paidBy: {type: string, description: "Only in paidElsewhere, before Gloas: the builder that paid the fees to the other address."}
         owedTo: {type: string, description: "Only in paidElsewhere: the pool's fee recipient."}
     KeyDuties:
       type: object
@@ -6871,7 +6871,7 @@ components:
         action: {type: string}
         title: {type: string, description: "The action in words."}
         summary: {type: string, description: "What happened, and to what, such as `staking/shared-2 began to attest`. The words can change. Absent before 0.10.0."}
-        note: {type: string, description: "What a reader needs of `detail` besides the summary."}
+        note: {type: string, description: "The parts of `detail` that the summary omits, in readable form."}
         object: {type: string}
         detail: {type: string}
         by: {type: string, description: "Name of the caller or controller, or `leader` and the name of that member."}
@@ -6945,8 +6945,8 @@ components:
         email: {type: string, description: "The person's address; absent unless the provider has verified it."}
         subject: {type: string}
         contact: {type: string, description: Whom to ask for access.}
-        incomplete: {type: boolean, description: "The provider failed to give her groups or her address, so the list can lack clouds. `omittedGroups` is then at least 1."}
-        omittedGroups: {type: integer, description: "How many of the person's groups did not fit into her session, although clouds name them. See the parameter `cloud` of `/v1/session/oidc`."}
+        incomplete: {type: boolean, description: "The provider did not return the person's groups or address, so clouds may be missing from the list. `omittedGroups` is then at least 1."}
+        omittedGroups: {type: integer, description: "How many of the person's groups did not fit into the session, although clouds name them. See the parameter `cloud` of `/v1/session/oidc`."}
 
     OwnCloud:
       type: object
@@ -7012,14 +7012,14 @@ components:
         deletedAccounts: {type: integer, description: How many service accounts this request has deleted.}
         subjects: {type: array, items: {type: string}, description: The subjects that have used the suspended address.}
         renamed: {type: array, items: {type: string}, description: "The subjects that also use another address, under which they keep any role."}
-        gaps: {type: array, items: {type: string}, description: "Ways in which the person may still get in, each with its remedy."}
+        gaps: {type: array, items: {type: string}, description: "Ways in which the person may still have access, each with its remedy."}
         tokens:
           type: array
-          description: The access tokens that have her name, or that she or such a token has created. They stay valid.
+          description: The access tokens that have the person's name, or were created by the person or by such a token. They stay valid.
           items: {$ref: "#/components/schemas/PersonToken"}
         downloads:
           type: array
-          description: The filters for `/v1/audit` that show which secrets she has asked for.
+          description: The filters for `/v1/audit` that show which secrets the person has requested.
           items: {$ref: "#/components/schemas/PersonDownloads"}
         pending:
           type: array

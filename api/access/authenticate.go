@@ -118,7 +118,8 @@ func (g *Gate) rejectUnknownToken(hash tokenHash, remote, detail string) error {
 }
 
 func (g *Gate) tooManyLogins(remote string, wait time.Duration) error {
-	return g.denyTemporarily(remote, "too-many-logins", wait, "too many unknown tokens from this address, or in total")
+	return g.denyTemporarily(remote, "too-many-logins", wait, "too many requests with unknown tokens, "+
+		"from this address or in total: check the token, and try again later")
 }
 
 // HasBearer reports whether a request has a bearer token. If so, the request's other credentials

@@ -64,7 +64,7 @@ func (g *Gate) RedeemCode(r *http.Request, code, verifier string) (_ Caller, tok
 	case !g.cookies.decrypt(codePurpose, code, &c):
 		err = g.rejectInvalidToken(remote, "sign-in-code", "this cluster did not issue the code: sign in again")
 	case oauth2.S256ChallengeFromVerifier(verifier) != c.Challenge:
-		err = g.rejectInvalidToken(remote, "sign-in-code", "the code belongs to another attempt: sign in again")
+		err = g.rejectInvalidToken(remote, "sign-in-code", "the code belongs to another sign-in attempt: sign in again")
 	case !failpoint.Now().Before(c.Expires):
 		err = g.rejectInvalidToken(remote, "sign-in-code",
 			"the code of "+c.Session.User.name()+" is older than a minute: sign in again")
@@ -92,7 +92,7 @@ func (g *Gate) authenticateCommandLine(ctx context.Context, token, remote string
 	var s session
 	if !g.cookies.decrypt(commandLinePurpose, strings.TrimPrefix(token, commandLinePrefix), &s) {
 		return Caller{}, g.rejectInvalidToken(remote, "unknown-session",
-			"unknown session: it is from another cluster, or from before a new root key")
+			"unknown session: it is from another cluster, or the root key was replaced since it began")
 	}
 	return g.callerOfCommandLine(ctx, s, remote)
 }

@@ -62,8 +62,8 @@ func (c *Cookies) requireSharedKey() error {
 		return nil
 	}
 	if _, err := c.sharedKey(); err != nil {
-		return problem.New(problem.Sealed, "this node cannot read sessions, because it is sealed or starting, "+
-			"or a restore has brought back a removed key-encryption key: repeat the request")
+		return problem.New(problem.Sealed, "this node cannot read sessions: "+
+			"it is sealed or starting, or a restore has brought back a removed key-encryption key; repeat the request")
 	}
 	return nil
 }
@@ -119,7 +119,8 @@ func (c *Cookies) New(r *http.Request, name string, value any, life time.Duratio
 	}
 	if len(text) > maxCookie {
 		return nil, problem.New(problem.TooMany,
-			"the caller's names need a cookie of %d bytes, browsers keep %d: sign in with a token",
+			"the session needs a cookie of %d bytes for the caller's names, but browsers keep only %d: "+
+				"sign in with a token",
 			len(text), maxCookie)
 	}
 	cookie := ExpiredCookie(r, name) //nolint:gosec // ExpiredCookie sets the attributes

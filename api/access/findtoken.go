@@ -79,8 +79,8 @@ func (g *Gate) currentToken(ctx context.Context, hash tokenHash, remote string) 
 		}
 	}
 	return nil, g.Deny(remote, "token-unconfirmed", problem.New(problem.NoLeader,
-		"this node cannot check the token, because no leader answers: repeat the request, read /readyz, "+
-			"or use a client certificate or a token of --token-hashes"))
+		"this node cannot check the token, because no leader answers: "+
+			"repeat the request, check /readyz, or use a client certificate or a token from --token-hashes"))
 }
 
 // hasToken reports whether this node knows an access token, without asking the leader.

@@ -74,7 +74,7 @@ type Config struct {
 func (c Config) check() error {
 	switch {
 	case c.PodTokens != nil && len(c.Pods) == 0:
-		return errors.New("pod tokens need --pods: the pods that may request keys")
+		return errors.New("pod tokens need --pods, which names the pods that may request keys")
 	case c.RateLimit < 0:
 		return fmt.Errorf("invalid rate limit of %d requests per second", c.RateLimit)
 	}
@@ -187,7 +187,8 @@ func (g *Gate) checkRole(caller Caller, rule Rule) error {
 		return nil
 	}
 	return g.denyCaller(caller, caller.Remote, "role",
-		problem.New(problem.Forbidden, "%s has the role %s, which does not permit this", caller.Name, caller.Role))
+		problem.New(problem.Forbidden, "%s has the role %s, which does not permit this "+
+			"request", caller.Name, caller.Role))
 }
 
 // CheckAuditorLevel returns a problem if the cluster may have members that do not know the role

@@ -53,7 +53,7 @@ func (g *Gate) Holders() *Holders { return &Holders{gate: g, state: g.state} }
 var holderRule = Rule{Roles: []Role{RoleAdmin, RoleOperator, RolePod}, signing: true}
 
 // noPodText is the error message for a validator client that does not name its pod.
-const noPodText = "give the UID of the pod that holds the keys, or NAMESPACE/POD/UID, as user name"
+const noPodText = "the user name must be the UID of the pod that holds the keys, or NAMESPACE/POD/UID"
 
 // Holder is an authenticated caller of the remote signer.
 type Holder struct {
@@ -250,7 +250,8 @@ func (h Holder) Pod() (*fsmpb.Pod, error) {
 	case 1:
 		return pods[0], nil
 	}
-	return nil, fmt.Errorf("%w %s: give NAMESPACE/POD/UID as user name, or --namespace and --pod to signer-proxy",
+	return nil, fmt.Errorf("%w %s: use NAMESPACE/POD/UID as the user name, "+
+		"or start signer-proxy with --namespace and --pod",
 		ErrAmbiguous, h.namedPod.GetUid())
 }
 

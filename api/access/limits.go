@@ -109,7 +109,7 @@ func (h Holder) LimitReports(p *fsmpb.Pod) error {
 	c := h.caller
 	if wait := h.gate.limits.reports.Take(c.Key(), p.GetNamespace(), p.GetName(), time.Now()); wait > 0 {
 		return h.gate.denyTemporarily(c.Remote, tooManyReports, wait,
-			"%s sends too many reports for pod %s: send one a second", c.Name, p.FullName())
+			"%s sends too many reports for pod %s: send at most one per second", c.Name, p.FullName())
 	}
 	return nil
 }

@@ -185,5 +185,6 @@ func (g *Gate) checkOrigin(r *http.Request, remote string) error {
 		return nil
 	}
 	return g.Deny(remote, "cross-site",
-		problem.New(problem.Forbidden, "the request comes from a page of another origin: open Keysteward's own page"))
+		problem.New(problem.Forbidden, "the request comes from a web page with a different origin: "+
+			"use Keysteward's own page"))
 }

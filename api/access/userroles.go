@@ -105,7 +105,7 @@ func parseUserRoles(data []byte) (none parsedFile[[]userEntry], _ error) {
 		entry := func() string { return fmt.Sprintf("user %d%s", i+1, textfile.ItemLine(data, "users", i)) }
 		switch limitsErr := CheckLimits(e.Namespaces, e.Projects, e.Pools); {
 		case e.Subject+e.Email+e.Group == "" && empty[i] == "":
-			return none, fmt.Errorf("%s: matches everybody: set subject, email or group", entry())
+			return none, fmt.Errorf("%s: matches everyone: set subject, email or group", entry())
 		case slices.ContainsFunc([]string{e.Subject, e.Email, e.Group}, hasOuterSpace):
 			return none, fmt.Errorf("%s: remove the spaces around subject, email or group", entry())
 		case e.Role != RoleUser && !slices.Contains(Readers.Roles, e.Role):
@@ -113,7 +113,7 @@ func parseUserRoles(data []byte) (none parsedFile[[]userEntry], _ error) {
 				entry(), textfile.Quote(string(e.Role)))
 		case e.Role == RoleUser && len(e.Namespaces)+len(e.Projects)+len(e.Pools) > 0:
 			return none, fmt.Errorf("%s: remove namespaces, projects and pools: "+
-				"only the identities of clouds decide what the role user gets",
+				"the role user gets its access only from the identities of clouds",
 				entry())
 		case e.Combine && e.onlyLimit() == "":
 			return none, fmt.Errorf("%s: combine needs exactly one of namespaces, projects and pools", entry())

@@ -70,7 +70,8 @@ func readWatchedFile[T any](path string, parse func([]byte) (T, error)) (value T
 		return value, err
 	}
 	if info.Mode().Perm()&0o022 != 0 {
-		return value, fmt.Errorf("%s: mode %o allows others to write: run chmod go-w", path, info.Mode().Perm())
+		return value, fmt.Errorf("%s: mode %o lets other users write to the file: "+
+			"run chmod go-w", path, info.Mode().Perm())
 	}
 	data, err := io.ReadAll(io.LimitReader(f, maxWatchedFileBytes+1))
 	if err != nil {

@@ -7,17 +7,17 @@ var (
 	AccessSpansPools = declare(Kind{
 		code: "access-spans-pools", severity: "warning", area: "keys",
 		alert: "KeystewardNeedsAttention", runbook: "by-alert",
-		when: "a rule of `--pods`, or a token for a namespace or pod, [names no pool](access.md#pods) and reaches several",
+		when: "a rule of `--pods`, or a token for a namespace or pod, [names no pool](access.md#pods) and has access to several",
 	})
 	AttestationRefused = declare(Kind{
 		code: "attestation-refused", severity: "critical", area: "keys",
 		alert: "KeystewardAttestationsUnconfirmed", runbook: "attestations-are-not-confirmed",
-		when: "a pod asks for attestations that the [beacon nodes do not confirm](../validators/confirmation.md); until two epochs after the last refusal",
+		when: "a pod asks for attestations that the [beacon nodes do not confirm](../validators/confirmation.md); the item lasts until two epochs after the last refusal",
 	})
 	AttestationUnconfirmed = declare(Kind{
 		code: "attestation-unconfirmed", severity: "warning", area: "keys",
 		alert: "KeystewardAttestationsUnconfirmed", runbook: "attestations-are-not-confirmed",
-		when: "a member has signed attestations for 30 seconds while too few beacon nodes answered, or has signed disputed ones with `--confirm-mode warn`, or fails votes because its beacon nodes are silent or repeatedly lack the block",
+		when: "a member has signed attestations for 30 seconds while too few beacon nodes answered, has signed disputed ones with `--confirm-mode warn`, or refuses votes because its beacon nodes do not answer or repeatedly lack the block",
 	})
 	BackupFailing = declare(Kind{
 		code: "backup-failing", severity: "warning", area: "cluster",
@@ -27,7 +27,7 @@ var (
 	BeaconNode = declare(Kind{
 		code: "beacon-node", severity: "warning", area: "keys",
 		alert: "KeystewardBeaconNodeDown", runbook: "by-alert",
-		when: "the leader has been unable to use one of its beacon nodes for 30 seconds; for 15 minutes if it is syncing",
+		when: "the leader has been unable to use one of its beacon nodes for 30 seconds, or for 15 minutes if that node is syncing",
 		notes: []string{
 			"It also names a beacon node whose head is [behind](../validators/deposits.md#several-beacon-nodes).",
 		},
@@ -35,14 +35,14 @@ var (
 	BeaconNodeDiffers = declare(Kind{
 		code: "beacon-node-differs", severity: "warning", area: "keys",
 		alert: "KeystewardNeedsAttention", runbook: "attestations-are-not-confirmed",
-		when: "a beacon node has had another source or target than the others for 30 seconds",
+		when: "for 30 seconds, a beacon node's source or target has differed from that of the others",
 	})
 	BlockLost = declare(Kind{
 		code: "block-lost", severity: "warning", area: "keys",
 		alert: "KeystewardNeedsAttention", runbook: "blocks-are-lost",
 		when: "the last block that was signed for a pod of a shared pool [was lost](../validators/shared-pools.md#results-of-a-pod)",
 		notes: []string{
-			"The item ends after an hour, with a good block of the pod or a new leader, or when the pod is paused or leaves.",
+			"The item ends after an hour, when a block of the pod reaches the chain, when the leader changes, or when the pod is paused or leaves.",
 		},
 	})
 	BlockMissed = declare(Kind{
@@ -73,7 +73,7 @@ var (
 	CertificateAuthority = declare(Kind{
 		code: "certificate-authority", severity: "critical", area: "cluster",
 		alert: "KeystewardNeedsAttention", runbook: "a-certificate-authority-is-unsuitable",
-		when: "a member's CAs are unsuitable: a caller's certificate can make a member, or a key usage is missing",
+		when: "a member's CAs are unsuitable: a caller's certificate would be accepted as a member's, or a key usage is missing",
 	})
 	CertificateExpiring = declare(Kind{
 		code: "certificate-expiring", severity: "warning", area: "cluster",
@@ -88,12 +88,12 @@ var (
 	ChainWithoutBlocks = declare(Kind{
 		code: "chain-without-blocks", severity: "warning", area: "keys",
 		alert: "KeystewardNeedsAttention", runbook: "the-chain-has-no-blocks",
-		when: "a custom network has no recent blocks while keys wait for a check or because of a restore, or it has none an epoch after genesis",
+		when: "a custom network has no blocks an epoch after genesis, or has no recent blocks while keys wait for a check or because of a restore",
 	})
 	ClientCertificate = declare(Kind{
 		code: "client-certificate", severity: "warning", area: "keys",
 		alert: "KeystewardNeedsAttention", runbook: "a-certificate-has-expired",
-		when: "a validator has sent a client certificate in the last sixth of its life, within 10 minutes",
+		when: "within the last 10 minutes, a validator has sent a client certificate that is in the last sixth of its life",
 	})
 	ClientOutdated = declare(Kind{
 		code: "client-outdated", severity: "warning", area: "keys",
@@ -108,7 +108,7 @@ var (
 	CloudFull = declare(Kind{
 		code: "cloud-full", severity: "warning", area: "clouds",
 		alert: "KeystewardNeedsAttention", runbook: "by-alert",
-		when: "the teams of a logical cloud have 2,000 members in a cluster, so new ones are refused",
+		when: "the teams of a logical cloud have 2,000 members in a cluster, so new members are refused",
 	})
 	CloudWaiting = declare(Kind{
 		code: "cloud-waiting", severity: "warning", area: "clouds",
@@ -164,7 +164,7 @@ var (
 	ExitRefused = declare(Kind{
 		code: "exit-refused", severity: "warning", area: "keys",
 		alert: "KeystewardNeedsAttention", runbook: "an-exit-was-refused",
-		when: "the [ejector's webhook](../validators/pools.md#lido) refused a request, and the validator does not exit yet",
+		when: "the [ejector's webhook](../validators/pools.md#lido) refused a request, and the validator is not exiting yet",
 		notes: []string{
 			"The item lasts at most a day, or 20 minutes if the validator is unknown.",
 		},
@@ -172,10 +172,10 @@ var (
 	FeeRecipient = declare(Kind{
 		code: "fee-recipient", severity: "critical", area: "keys",
 		alert: "KeystewardNeedsAttention", runbook: "fees-go-to-another-address",
-		when: "a pod has asked for a signature with another [fee recipient](../validators/pools.md#fee-recipient) than its pool's within 15 minutes, and has not named the right one since",
+		when: "within the last 15 minutes, a pod has asked for a signature with a [fee recipient](../validators/pools.md#fee-recipient) that differs from its pool's, and has not used the right one since",
 		notes: []string{
-			"A pod of a shared pool has one epoch to do so.",
-			"In the two epochs after a change of the address, that is only `signing-failed`.",
+			"A pod of a shared pool has one epoch to correct it.",
+			"In the two epochs after the address changes, this raises only `signing-failed`.",
 		},
 	})
 	ForkUnknown = declare(Kind{
@@ -196,17 +196,17 @@ var (
 	IdentitiesSuspended = declare(Kind{
 		code: "identities-suspended", severity: "warning", area: "clouds",
 		alert: "KeystewardNeedsAttention", runbook: "by-alert",
-		when: "people get no kubeconfigs of a live logical cloud, because a restore or an operator has suspended their identities",
+		when: "people cannot get kubeconfigs of a live logical cloud, because a restore or an operator has suspended their identities",
 	})
 	KeyFrontRun = declare(Kind{
 		code: "key-front-run", severity: "critical", area: "keys",
 		alert: "KeystewardNeedsAttention", runbook: "a-deposit-was-front-run",
-		when: "another party took the deposit of a new key within 24 hours",
+		when: "another party front-ran the deposit of a new key within the last 24 hours",
 	})
 	KeyRunsElsewhere = declare(Kind{
 		code: "key-runs-elsewhere", severity: "critical", area: "keys",
 		alert: "KeystewardKeyRunsElsewhere", runbook: "a-key-runs-elsewhere",
-		when: "a key [signed outside the cluster](../validators/duties.md#keys-that-run-elsewhere), or a [restore](restores.md#decide-disputes) has paused it because it may do so",
+		when: "a key [signed outside the cluster](../validators/duties.md#keys-that-run-elsewhere), or a [restore](restores.md#decide-disputes) has paused a key that may run elsewhere",
 	})
 	KeysIdle = declare(Kind{
 		code: "keys-idle", severity: "critical", area: "keys",
@@ -218,7 +218,7 @@ var (
 		alert: "KeystewardKeysUnserved", runbook: "shared-keys-lack-clients",
 		when: "for 5 minutes some keys have been in fewer working pods than `copies`",
 		notes: []string{
-			"The item waits two epochs longer while a pod has yet to attest and none is broken.",
+			"The item appears two epochs later if a pod has not attested yet and no pod is broken.",
 		},
 	})
 	KeysUnconfirmed = declare(Kind{
@@ -231,7 +231,7 @@ var (
 		alert: "KeystewardKeysUnserved", runbook: "shared-keys-lack-clients",
 		when: "for 30 seconds some keys of a [shared pool](../validators/shared-pools.md#when-pods-change) have been in no working pod",
 		notes: []string{
-			"The item waits two epochs longer while a pod has yet to attest and none is broken.",
+			"The item appears two epochs later if a pod has not attested yet and no pod is broken.",
 		},
 	})
 	KeysWithoutPool = declare(Kind{
@@ -257,7 +257,7 @@ var (
 	MemberCheck = declare(Kind{
 		code: "member-check", severity: "warning", area: "cluster",
 		alert: "KeystewardNotReady", runbook: "by-alert",
-		when: "a line of a member's `/readyz` that has no item of its own has failed for 30 seconds",
+		when: "a check in a member's `/readyz` has failed for 30 seconds, and no other item covers it",
 	})
 	MemberClock = declare(Kind{
 		code: "member-clock", severity: "warning", area: "cluster",
@@ -280,17 +280,17 @@ var (
 	MemberLagging = declare(Kind{
 		code: "member-lagging", severity: "warning", area: "cluster",
 		alert: "KeystewardNeedsAttention", runbook: "by-alert",
-		when: "for 30 seconds, a member has lacked over 1,000 log entries, or has applied none while others do",
+		when: "for 30 seconds, a member has been over 1,000 log entries behind, or has applied no entries while other members did",
 	})
 	MemberNetwork = declare(Kind{
 		code: "member-network", severity: "critical", area: "cluster",
 		alert: "KeystewardNeedsAttention", runbook: "a-member-has-another-network",
-		when: "a member's flags name another network than the one to which the data belongs",
+		when: "a member's flags name a network that differs from the one recorded in the data",
 	})
 	MemberPeers = declare(Kind{
 		code: "member-peers", severity: "warning", area: "cluster",
 		alert: "KeystewardNeedsAttention", runbook: "by-alert",
-		when: "in a cluster of several, neither a member's `--peers` nor their series has another member",
+		when: "the cluster has several members, but one member's `--peers` and their series name no other member",
 	})
 	MemberSealed = declare(Kind{
 		code: "member-sealed", severity: "warning", area: "cluster",
@@ -300,17 +300,17 @@ var (
 	MemberSlowDisk = declare(Kind{
 		code: "member-slow-disk", severity: "warning", area: "cluster",
 		alert: "KeystewardDiskSlow", runbook: "a-disk-is-slow",
-		when: "a member's syncs have taken a fifth of the heartbeat timeout or more for 30 seconds",
+		when: "for 30 seconds, a member's disk syncs have taken at least a fifth of the heartbeat timeout",
 	})
 	MemberStarved = declare(Kind{
 		code: "member-starved", severity: "warning", area: "cluster",
 		alert: "KeystewardProcessorStarved", runbook: "nodes-lack-processor-time",
-		when: "a member has waited for a processor over a quarter of the time for 30 seconds",
+		when: "for 30 seconds, a member has spent over a quarter of its time waiting for a processor",
 	})
 	MemberUndialable = declare(Kind{
 		code: "member-undialable", severity: "warning", area: "cluster",
 		alert: "KeystewardMemberUndialable", runbook: "a-member-cannot-be-dialed",
-		when: "a member reaches another one, which cannot connect to it, or two running voters have not reached each other for 30 seconds",
+		when: "a member can connect to another one but not the reverse, or two running voters have not reached each other for 30 seconds",
 	})
 	MemberUnreachable = declare(Kind{
 		code: "member-unreachable", severity: "warning", area: "cluster",
@@ -320,14 +320,14 @@ var (
 	NetworkReset = declare(Kind{
 		code: "network-reset", severity: "critical", area: "cluster",
 		alert: "KeystewardNeedsAttention", runbook: "the-network-was-reset",
-		when: "a beacon node of a custom network has the cluster's root and fork version, but another genesis time",
+		when: "a beacon node of a custom network has the cluster's root and fork version, but a different genesis time",
 	})
 	NoLeader = declare(Kind{
 		code: "no-leader", severity: "critical", area: "cluster",
 		alert: "KeystewardNoLeader", runbook: "no-leader",
 		when: "the node has had no leader for 5 seconds, or since its start if no other member has one",
 		notes: []string{
-			"A removed node that still runs has this item at once, and says that it was removed.",
+			"A removed node that still runs reports this item at once, with the text that it was removed.",
 		},
 	})
 	PayloadLost = declare(Kind{
@@ -353,7 +353,7 @@ var (
 	PoolStopped = declare(Kind{
 		code: "pool-stopped", severity: "critical", area: "keys",
 		alert: "KeystewardPoolStopped", runbook: "duties-are-missed",
-		when: "no key of a pool attested in the last epoch read; in a pool of fewer than four keys, for four epochs",
+		when: "no key of a pool attested in the last epoch that was read, or for four epochs if the pool has fewer than four keys",
 	})
 	ProposalsFailing = declare(Kind{
 		code: "proposals-failing", severity: "critical", area: "keys",
@@ -376,7 +376,7 @@ var (
 	RestoreDisputes = declare(Kind{
 		code: "restore-disputes", severity: "warning", area: "cluster",
 		alert: "KeystewardNeedsAttention", runbook: "restore-a-backup",
-		when: "a restore withholds from pools or clouds what their backup grants, until they are applied again",
+		when: "a restore withholds access that the backup grants to pools or clouds, until they are applied again",
 	})
 	RestoreRedirects = declare(Kind{
 		code: "restore-redirects", severity: "critical", area: "cluster",
@@ -411,16 +411,16 @@ var (
 	SignInFails = declare(Kind{
 		code: "sign-in-fails", severity: "warning", area: "cluster",
 		alert: "KeystewardSignInFails", runbook: "people-cannot-sign-in",
-		when: "people cannot sign in with [OIDC](access.md#oidc) at some member, for a cause that is not theirs",
+		when: "people cannot sign in with [OIDC](access.md#oidc) at some member, because of the provider or the configuration",
 		notes: []string{
-			"Each member reads the provider's configuration every 30 seconds. The other causes are found when a person signs in.",
+			"Each member reads the provider's configuration every 30 seconds. Other causes are detected only when a person signs in.",
 			"An error that the provider sends through the browser raises no item, because any caller can forge it.",
 		},
 	})
 	SignatureRefused = declare(Kind{
 		code: "signature-refused", severity: "critical", area: "keys",
 		alert: "KeystewardTwoValidators", runbook: "by-alert",
-		when: "a pod asks for a slashable signature, or for over a minute with a key that it does not hold",
+		when: "a pod asks for a slashable signature, or has asked for over a minute to sign with a key that it does not hold",
 		notes: []string{
 			"The item ends 15 minutes after the pod's last request.",
 		},
@@ -444,15 +444,15 @@ var (
 	SlotLength = declare(Kind{
 		code: "slot-length", severity: "critical", area: "keys",
 		alert: "KeystewardForkUnsupported", runbook: "a-fork-is-not-supported",
-		when: "the chain's slots have another length than the cluster assumes, now or within 14 days",
+		when: "the chain's slot length differs from the one that the cluster assumes, now or within 14 days",
 	})
 	SourceNotJustified = declare(Kind{
 		code: "source-not-justified", severity: "critical", area: "keys",
 		alert: "KeystewardNeedsAttention", runbook: "keys-wait-for-the-chain",
 		when: "for two epochs the chain has stayed below the [source that moved or restored keys need](../validators/validators.md#when-the-chain-does-not-justify), or below the [source in new files for keystores](../validators/validators.md#in-the-file-for-keystores)",
 		notes: []string{
-			"There is one item for each pool. It [stands for](#items-and-their-causes) those about a pod or pool only if all its keys wait.",
-			"One more is about all pods with keystores, and stands for no other.",
+			"There is one item for each pool. It [stands for](#items-and-their-causes) the items about a pod or pool only if all keys of that pod or pool wait.",
+			"A separate item covers all pods with keystores, and stands for no other item.",
 		},
 	})
 	StakeChangeIgnored = declare(Kind{
@@ -473,7 +473,7 @@ var (
 	TokenExpiring = declare(Kind{
 		code: "token-expiring", severity: "warning", area: "cluster",
 		alert: "KeystewardTokenEnds", runbook: "a-token-expires",
-		when: "a pod's token, or another one in use, is in the [last sixth of its life](access.md#expiry) or has expired",
+		when: "a pod's token, or any other token in use, is in the [last sixth of its life](access.md#expiry) or has expired",
 	})
 	TokenReviewsFail = declare(Kind{
 		code: "token-reviews-fail", severity: "critical", area: "cluster",
@@ -483,7 +483,7 @@ var (
 	ValidatorSlashed = declare(Kind{
 		code: "validator-slashed", severity: "critical", area: "keys",
 		alert: "KeystewardValidatorSlashed", runbook: "by-alert",
-		when: "a block has slashed a validator; until 24 hours after its key is retired",
+		when: "a block has slashed a validator; the item lasts until 24 hours after its key is retired",
 	})
 	VotesWrong = declare(Kind{
 		code: "votes-wrong", severity: "warning", area: "keys",

@@ -40,7 +40,7 @@ func refuseAdminClouds(handle handler) handler {
 			return handle(c)
 		}
 		return httpserver.Answer{}, problem.New(problem.WrongState,
-			"logical cloud %s/%s has level 0 and thus no user and no kubeconfig: use a cloud of level 1",
+			"logical cloud %s/%s has level 0, so it has no user and no kubeconfig: use a cloud of level 1",
 			k.GetProject(), metadataName(k))
 	}
 }

@@ -35,7 +35,7 @@ func readAnnotations(o *jsonbody.Object) map[string]string {
 		}
 	}
 	if len(all) > maxAnnotations || size > maxAnnotationBytes {
-		o.Fail("annotations", "%d entries of %d bytes: expected at most %d entries of %d bytes together",
+		o.Fail("annotations", "%d entries with %d bytes in total: expected at most %d entries and %d bytes",
 			len(all), size, maxAnnotations, maxAnnotationBytes)
 	}
 	return all
@@ -64,6 +64,6 @@ func mayAnnotate(c *httpserver.Call, k *fsmpb.LogicalCloud) error {
 		return nil
 	}
 	return c.Deny("limits", problem.New(problem.Forbidden,
-		"%s is limited %s and cannot change annotations: ask an operator without limits",
+		"%s is limited %s and cannot change annotations: ask an operator who has no limits",
 		c.Caller.Name, c.Caller.Limits()))
 }

@@ -173,7 +173,7 @@ func readCloud(c *httpserver.Call, body *jsonbody.Object, k *fsmpb.LogicalCloud)
 		spec.Fail("keyAlgorithm", "must be ECDSA-P256, RSA-4096 or Ed25519")
 	}
 	k.Algorithm = string(algorithm)
-	spec.RefuseEmpty("expirationSeconds", "certificates would last as long as the signer allows")
+	spec.RefuseEmpty("expirationSeconds", "certificates would be valid for as long as the signer allows")
 	life := spec.Number("expirationSeconds")
 	if life != 0 && (life < minExpiration || life > maxExpiration) {
 		spec.Fail("expirationSeconds", "%d must be 0, or between %d and %d", life, minExpiration, maxExpiration)

@@ -119,6 +119,6 @@ func getClusterKeyValues(c *httpserver.Call) (httpserver.Answer, error) {
 			return httpserver.OK(wire.KeyValue{Value: values[key]}), nil
 		}
 	}
-	return httpserver.Answer{}, problem.New(problem.NotFound, "key-values %s have no key %s",
+	return httpserver.Answer{}, problem.New(problem.NotFound, "the key-value set %s has no key %s",
 		all.Metadata.Name, problem.Quote(key))
 }

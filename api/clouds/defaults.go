@@ -107,9 +107,8 @@ func defaultsRemarks(k *fsmpb.LogicalCloud) (list []string) {
 			}
 		}
 		if len(missing) > 0 {
-			list = append(list, fmt.Sprintf("quota %s rejects pods that do not state %s, "+
-				"unless the namespace has a LimitRange: "+
-				"give the cloud defaultLimits or defaultRequests (--default-limits, "+
+			list = append(list, fmt.Sprintf("quota %s rejects pods that do not specify %s, unless the namespace has "+
+				"a LimitRange: give the cloud defaultLimits or defaultRequests (--default-limits, "+
 				"--default-requests)", metadataName(q), strings.Join(missing, ", ")))
 		}
 	}

@@ -24,7 +24,7 @@ func idempotencyKey(r *http.Request) (string, error) {
 	key := values[0]
 	isInvalid := strings.ContainsFunc(key, func(c rune) bool { return c < ' ' || c > '~' })
 	if len(values) > 1 || key == "" || len(key) > maxLength || isInvalid {
-		return "", problem.BadField(name, "expected once, with 1 to %d printable characters", maxLength)
+		return "", problem.BadField(name, "expected a single value of 1 to %d printable characters", maxLength)
 	}
 	return key, nil
 }

@@ -39,7 +39,7 @@ func readIdentities(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.LogicalC
 	if entries == nil {
 		if given && stored == nil {
 			spec.Fail("identities",
-				"empty, so users would get lasting credentials instead of signing in: "+
+				"empty, so users would get long-lived credentials instead of signing in: "+
 					"give it a value, or omit the field")
 		}
 		return nil
@@ -53,12 +53,13 @@ func readIdentities(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.LogicalC
 		}
 		users[user] = readIdentity(entry)
 		if users[user].GetGroup() != "" && !teamNamePattern.MatchString(user) {
-			all.Fail(problem.QuoteName(user), "members type this name into their shells: "+
-				"begin it with a letter or digit, and use only those and . _ @ + -")
+			all.Fail(problem.QuoteName(user), "the name must be safe to type in a shell: "+
+				"start with a letter or digit, and use only letters, digits and . _ @ + -")
 		}
 		if old[user] == nil && !c.OffersOIDC() {
 			all.Fail(problem.QuoteName(user),
-				"the user would lose its credentials, and nobody can sign in: first set --oidc-issuer on the servers")
+				"the user would lose its credentials, but sign-in is not configured: "+
+					"first set --oidc-issuer on the servers")
 		}
 	}
 	if len(users) == 0 && c.Node().View().Meta().GetFeatureLevel() < fsm.HoldLevel {
@@ -81,7 +82,7 @@ func readIdentity(o *jsonbody.Object) *fsmpb.Identity {
 	group := id.GetGroup()
 	switch {
 	case (id.GetEmail()+id.GetSubject() == "") == (group == ""):
-		o.Fail("email", "give one of email, subject and group")
+		o.Fail("email", "specify exactly one of email, subject and group")
 	case group == "":
 		if field, fault := checkPerson(id.GetEmail(), id.GetSubject()); fault != "" {
 			o.Fail(field, "%s", fault)
@@ -97,9 +98,9 @@ func readIdentity(o *jsonbody.Object) *fsmpb.Identity {
 func checkPerson(email, subject string) (field, fault string) {
 	switch {
 	case (email == "") == (subject == ""):
-		return "email", "give either email or subject"
+		return "email", "specify either email or subject"
 	case email != "" && !isEmailAddress(email):
-		return "email", problem.Quote(email) + ": expected one address alone, such as alice@example.org"
+		return "email", problem.Quote(email) + ": expected a single plain address, such as alice@example.org"
 	case subject != "" && !subjectPattern.MatchString(subject):
 		return "subject", problem.Quote(subject) + ": expected at most 255 ASCII characters, without spaces around them"
 	}

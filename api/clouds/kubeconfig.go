@@ -144,7 +144,8 @@ func decideKubeconfig(v *fsm.View, want kubeconfigRequest, now time.Time) (kubec
 		return kubeconfigState{}, problem.New(problem.Forbidden, "%s is suspended in all logical clouds: ask an admin",
 			problem.Quote(cmp.Or(want.owner.Email, want.owner.Subject)))
 	case want.owner != nil && !slices.Contains(want.owner.UsersIn(k), want.user):
-		return kubeconfigState{}, problem.New(problem.Forbidden, "user %s of logical cloud %s/%s no longer names %s",
+		return kubeconfigState{}, problem.New(problem.Forbidden, "user %s of logical cloud %s/%s no longer belongs "+
+			"to %s",
 			problem.Quote(want.user), want.project, want.cloud,
 			problem.Quote(cmp.Or(want.owner.Email, want.owner.Subject)))
 	case k == nil:
@@ -155,11 +156,12 @@ func decideKubeconfig(v *fsm.View, want kubeconfigRequest, now time.Time) (kubec
 			want.project, want.cloud, want.reference)
 	case !fsm.IsUp(k):
 		return kubeconfigState{}, problem.New(problem.WrongState,
-			"logical cloud %s/%s is %s: kubeconfigs exist from its instantiation until its termination",
+			"logical cloud %s/%s is %s: "+
+				"kubeconfigs are available only after it is instantiated and until it is terminated",
 			want.project, want.cloud, cloudState(k))
 	case want.reference != "" && !slices.Contains(k.GetPlan().GetReferences(), want.reference):
 		return kubeconfigState{}, problem.New(problem.WrongState,
-			"cluster reference %s is newer than the instantiation of logical cloud %s/%s: update the cloud first",
+			"cluster reference %s was added after logical cloud %s/%s was instantiated: update the cloud first",
 			want.reference, want.project, want.cloud)
 	}
 	wanted := k.GetPlan().GetReferences()
@@ -175,7 +177,7 @@ func decideKubeconfig(v *fsm.View, want kubeconfigRequest, now time.Time) (kubec
 	}
 	if id := users[i].GetIdentity(); v.IsSuspended(id.GetEmail(), id.GetSubject()) {
 		return kubeconfigState{}, problem.New(problem.WrongState,
-			"user %s of logical cloud %s/%s has no service account, because its person is suspended",
+			"user %s of logical cloud %s/%s has no service account, because the person is suspended",
 			problem.Quote(users[i].GetName()), want.project, want.cloud)
 	}
 	got := kubeconfigState{cloud: v.CloudFor(want.project, want.cloud, users[i].GetGeneration())}

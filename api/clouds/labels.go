@@ -22,8 +22,8 @@ func readLabels(o *jsonbody.Object, stored *fsmpb.LogicalCloud) map[string]strin
 	if level != "" && o.Has("labels") && !o.HasValue("labels") {
 		// Clients of EMCO send null for a cloud without labels.
 		o.Fail("labels", "empty, so the cloud's Pod Security level would be removed: "+
-			"send all labels that it should keep, such as %q: "+
-			"%q. A request without the field removes them all", podSecurity+"enforce", level)
+			"send all labels that the cloud should keep, such as %q: %q. "+
+			"A request without the field removes all labels", podSecurity+"enforce", level)
 	}
 	inner := o.Object("labels")
 	all := inner.TextMap()

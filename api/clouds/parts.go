@@ -53,7 +53,7 @@ func readReference(_ *httpserver.Call, body *jsonbody.Object, r *fsmpb.ClusterRe
 	r.Cluster = spec.Text("cluster", "cluster-name")
 	checkName(spec, "cluster", r.GetCluster())
 	if spec.Text("certificate") != "" {
-		spec.Fail("certificate", "must be empty: only certificates that Keysteward requested are used")
+		spec.Fail("certificate", "must be empty: Keysteward uses only certificates that it has requested itself")
 	}
 	r.LoadBalancerIp = spec.Text("loadBalancerIP", "loadbalancer-ip")
 	if ip := r.GetLoadBalancerIp(); ip != "" {

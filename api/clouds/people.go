@@ -80,13 +80,13 @@ func confirmOwner(c *httpserver.Call, want kubeconfigRequest) error {
 // state, because she must not learn whether the cloud exists.
 func teamHint(person *access.User, project, cloud string) string {
 	if person.Incomplete {
-		return "the identity provider did not give your groups or your address: sign in again with keysteward login, " +
-			"and if that does not help, tell an operator"
+		return "the identity provider did not supply your groups or your address: " +
+			"sign in again with keysteward login, and if that does not help, contact an operator"
 	}
 	if person.OmittedGroups == 0 {
 		return "if you have just joined its team, sign in again with keysteward login"
 	}
 	return fmt.Sprintf("%d of your groups did not fit into your session: "+
-		"to get this cloud's, run keysteward login --prefer-cloud %s/%s",
+		"to include the groups of this cloud, run keysteward login --prefer-cloud %s/%s",
 		person.OmittedGroups, project, cloud)
 }

@@ -96,7 +96,7 @@ func checkRule(spec *jsonbody.Object, p *fsmpb.UserPermission) {
 	each("resources", p.GetResources(), apiresources.CheckResource)
 	each("verbs", p.GetVerbs(), func(verb string) error { return apiresources.CheckVerb(verb, p.GetApiGroups()) })
 	if slices.Contains(p.GetResourceNames(), "*") {
-		spec.Fail("resourceNames", "* is no wildcard here: omit resourceNames to allow all objects")
+		spec.Fail("resourceNames", "* is not a wildcard here: omit resourceNames to allow all objects")
 	}
 }
 

@@ -129,7 +129,7 @@ func clusterStatus(v *fsm.View, k *fsmpb.LogicalCloud, main *fsmpb.Certificate, 
 		users = append(users, userStatus(v, row, now))
 		if at := row.GetRejectedWallMs(); at != 0 {
 			remarks = append(remarks,
-				fmt.Sprintf("kubeconfigs of %s from before %s no longer log in (certificate %s): get new ones",
+				fmt.Sprintf("kubeconfigs of %s from before %s can no longer log in (certificate %s): get new ones",
 					u.GetName(), httpserver.Time(at).Format(time.RFC3339), row.GetRejectedSerial()))
 		}
 	}

@@ -122,9 +122,9 @@ func (s *suspender) renamedSubjects(v *fsm.View, t *auditTrail) (subjects []stri
 // remainingAccess returns the ways in which the person may still have access, each with its remedy.
 func (s *suspender) remainingAccess(v *fsm.View, t *auditTrail, renamed []string) (gaps []string) {
 	if s.person.Email != "" && len(s.subjects) == 0 && s.anyPersonLacksAnAddress(v) {
-		return []string{"no person is known by this address, and the provider gives no address for some people: " +
-			"check that --oidc-scopes has email, suspend her --subject, and resume the address, " +
-			"because until then those people cannot sign in if the provider's UserInfo fails"}
+		return []string{"no known person has this address, and the identity provider returns no address for some " +
+			"people: check that --oidc-scopes includes email, suspend the person with --subject, and then resume " +
+			"the address. Until then, people without an address cannot sign in if the provider's UserInfo fails"}
 	}
 	for _, subject := range s.subjects {
 		keepsClouds := !v.IsSuspended("", subject)
@@ -133,11 +133,13 @@ func (s *suspender) remainingAccess(v *fsm.View, t *auditTrail, renamed []string
 			// The subject itself is suspended, so no access remains.
 		case t.keepsRole[subject]:
 			gaps = append(gaps, fmt.Sprintf(
-				"the subject %q has used a role under another name: if it is hers, suspend that --subject",
+				"the subject %q has used a role under another name: "+
+					"if it is the same person, suspend it with --subject",
 				subject))
 		case keepsClouds && (slices.Contains(renamed, subject) || v.SuspensionsFollowThePerson()):
 			gaps = append(gaps,
-				fmt.Sprintf("the subject %q could not be stored: if it is hers, suspend that --subject", subject))
+				fmt.Sprintf("the subject %q could not be stored: "+
+					"if it is the same person, suspend it with --subject", subject))
 		}
 	}
 	return gaps

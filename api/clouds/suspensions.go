@@ -70,7 +70,8 @@ func resume(c *httpserver.Call, p wire.Person) (httpserver.Answer, error) {
 		return httpserver.Answer{}, err
 	}
 	if lifted == nil {
-		return httpserver.Answer{}, problem.New(problem.NotFound, "no suspension names %s: see keysteward people list",
+		return httpserver.Answer{}, problem.New(problem.NotFound, "there is no suspension for %s: "+
+			"see keysteward people list",
 			problem.Quote(cmp.Or(p.Email, p.Subject)))
 	}
 	answer := suspensionOf(lifted)

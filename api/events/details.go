@@ -95,10 +95,10 @@ func poolSentences(p audit.Pool) string {
 	addIf(recipient != "", "Fees go to %s.", recipient)
 	addIf(p.FormerFeeRecipient != "", "The fee recipient was %s.", formatFormer(p.FormerFeeRecipient))
 	addIf(p.GasLimit > 0, "The gas limit is %d.", p.GasLimit)
-	addIf(p.MaxKeys > 0, "The limit of keys is %d.", p.MaxKeys)
+	addIf(p.MaxKeys > 0, "The key limit is %d.", p.MaxKeys)
 	//nolint:gosec // at most fsm.MaxCopies
 	addIf(p.Copies > 0, "Each key is shared by %s.", format.Plural(int(p.Copies), "pod"))
-	addIf(p.SharedKeys > 0, "The number of shared keys to pay for is %d.", p.SharedKeys)
+	addIf(p.SharedKeys > 0, "The cluster pays for up to %d shared keys.", p.SharedKeys)
 	addIf(len(p.Groups) > 0, "Groups: %s.", strings.Join(p.Groups, ", "))
 	addIf(len(p.Namespaces) > 0, "Namespaces: %s.", strings.Join(p.Namespaces, ", "))
 	if p.Keystores != nil {

@@ -99,10 +99,12 @@ func historyGaps(view *fsm.View, found fsm.KeyRecords) []string {
 	}
 	if found.Unlisted != nil {
 		notes = append(notes,
-			fmt.Sprintf("Pods and their events up to %s can be missing: records list keys only from feature level %d.",
+			fmt.Sprintf("Pods and their events up to %s may be missing, "+
+				"because audit records list keys only from feature level %d on.",
 				recordTime(found.Unlisted), fsm.HistoryLevel))
 	}
-	return append(notes, "The shares of a shared pool are not recorded; its pods get no keystores.")
+	return append(notes, "The log does not record which pods of a shared pool served a key. "+
+		"Those pods get no keystores.")
 }
 
 func recordTime(a *fsmpb.Audit) string { return readableTime(audit.Time(a.GetWallMs())) }

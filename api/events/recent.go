@@ -45,7 +45,7 @@ func filterOf(c *httpserver.Call) (Filter, error) {
 	case !c.Query.Has("key"):
 		return f, nil
 	case f.Namespace != "":
-		return f, problem.BadField("key", "a key excludes namespace and pod: omit one of them")
+		return f, problem.BadField("key", "cannot be combined with namespace or pod")
 	}
 	pubkey, err := validator.ParsePublicKey(c.Query.Get("key"))
 	if err != nil {

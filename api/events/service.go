@@ -76,7 +76,7 @@ func (s *Service) openStream(c *httpserver.Call) (httpserver.Answer, error) {
 	if s.streams.Add(1) > maxStreams {
 		s.streams.Add(-1)
 		return httpserver.Answer{}, problem.New(problem.Overloaded,
-			"this node serves %d event streams: use another node, or repeat later",
+			"this node has reached its limit of %d event streams: use another node, or try again later",
 			maxStreams)
 	}
 	ctx, cancel := c.UntilShutdown()

@@ -64,7 +64,8 @@ func (s forwardSlots) acquire(c *Call) (release func(), err error) {
 		case <-ctx.Done():
 			release()
 			return nil, problem.New(problem.Overloaded,
-				"this node already forwards %d requests: repeat later, or ask the leader", cap(slots))
+				"this node is already forwarding %d requests: "+
+					"try again later, or send the request to the leader", cap(slots))
 		}
 	}
 	return release, nil

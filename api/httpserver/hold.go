@@ -95,7 +95,8 @@ func (h *heldRequests) acquire() (lost context.Context, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.n >= h.limit {
-		return nil, problem.New(problem.Overloaded, "too many held requests (%d): repeat without wait, or later", h.n)
+		return nil, problem.New(problem.Overloaded, "too many requests are waiting (%d): "+
+			"repeat the request without wait, or try again later", h.n)
 	}
 	h.n++
 	if h.leadership == nil {

@@ -47,7 +47,7 @@ func (c *Call) RecordLater(act *fsmpb.RecordAct) {
 		return nil
 	})
 	if !started {
-		log.Warn("audit record not written", "error", "too many records wait for a leader")
+		log.Warn("audit record not written", "error", "too many audit records are waiting for a leader")
 	}
 }
 

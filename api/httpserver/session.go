@@ -132,7 +132,7 @@ func (c *Call) checkSession(r *Route) error {
 	}
 	if r.access.sessions != sessionsAllowed && c.inSession() {
 		return c.Deny("session", problem.New(problem.Forbidden,
-			"a browser session does not permit this: use an access token or a client certificate"))
+			"this request is not permitted in a browser session: use an access token or a client certificate"))
 	}
 	return nil
 }

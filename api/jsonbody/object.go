@@ -105,7 +105,7 @@ func (o *Object) Take(names ...string) (name string, raw json.RawMessage) {
 		value := o.members[n]
 		delete(o.members, n)
 		if raw != nil {
-			o.Fail(n, "same as %s: use only one", name)
+			o.Fail(n, "means the same as %s: use only one of them", name)
 		}
 		if string(value) != "null" {
 			name = n

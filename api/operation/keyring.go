@@ -146,12 +146,13 @@ func keyringProblem(err error) error {
 	case errors.Is(err, seal.ErrUnknownKey):
 		return problem.New(problem.NotFound, "%v", err)
 	case errors.Is(err, seal.ErrRemoved):
-		return problem.New(problem.KeyRemoved, "%v: if it has not leaked, repeat with force", err)
+		return problem.New(problem.KeyRemoved, "%v: if you are sure that the key has not leaked, "+
+			"repeat with force", err)
 	case errors.Is(err, seal.ErrLastKey):
 		return problem.New(problem.LastKey, "%v", err)
 	case errors.Is(err, seal.ErrLockedOut):
 		return problem.New(problem.MembersStranded,
-			"%v: give them another key and add it first, or repeat with force", err)
+			"%v: configure another key on those members and add it first, or repeat with force", err)
 	case errors.Is(err, seal.ErrCannotWrap):
 		return problem.New(problem.KeyNotHere, "%v", err)
 	case errors.Is(err, node.ErrSealed), errors.Is(err, seal.ErrKEK):

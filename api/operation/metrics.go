@@ -21,11 +21,11 @@ var (
 	descLeader    = gauge.Desc("leader", "1 while this node is the leader.")
 	descApplied   = gauge.Desc("applied_index", "Raft index of the state on this node.")
 	descTolerance = gauge.Desc("failure_tolerance",
-		"Voters that can fail before the cluster stops; only the leader knows of unreachable and sealed ones.")
+		"Voters that can fail before the cluster stops. Only the leader knows which are unreachable or sealed.")
 	descAudit     = gauge.Desc("audit_last_seq", "Sequence number of the newest audit record.")
 	descAuditKept = gauge.Desc("audit_records", "Audit records kept in the state.")
 	descTokens    = gauge.Desc("tokens", "Access tokens in the cluster state.")
-	descFeatures  = gauge.Desc("feature_level", "Feature level of the cluster: what all members support.")
+	descFeatures  = gauge.Desc("feature_level", "Feature level of the cluster, which all members support.")
 	descReady     = gauge.Desc("ready", "1 while a readiness check succeeds.", "check")
 	descRestore   = gauge.Desc("restore_open",
 		"1 while a restored backup is not confirmed: keys stay with their holders and no deposits are made.")

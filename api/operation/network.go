@@ -40,15 +40,15 @@ func (s *Service) setNetwork(c *httpserver.Call, body wire.Network) (httpserver.
 	}}
 	if seconds := set.GetNetwork().GetGenesisTime(); seconds != 0 && !s.knowsGenesisTime(seconds) {
 		return httpserver.Answer{}, problem.New(problem.WrongState,
-			"neither the flags of leader %s nor its beacon nodes have genesis time %d, and "+
-				"only a custom network records one: give the time that /eth/v1/beacon/genesis "+
-				"of a beacon node answers", c.Node().Status().NodeID, seconds)
+			"the flags and beacon nodes of leader %s do not have genesis time %d, "+
+				"and only custom networks record a genesis time: use the time that a beacon node returns at "+
+				"/eth/v1/beacon/genesis", c.Node().Status().NodeID, seconds)
 	}
 	if networksDiffer(s.cfg.Network, set.GetNetwork()) {
 		return httpserver.Answer{}, problem.New(problem.WrongState,
-			"the flags of leader %s have %s, so with %s it would sign, pay and hand out nothing: "+
-				"check that this is the right cluster; if its record is wrong, "+
-				"first restart all members with the flags of the right network",
+			"the flags of leader %s specify %s, so with %s it would stop signing, paying and assigning keys: "+
+				"check that this is the right cluster; "+
+				"if the recorded network is wrong, first restart all members with the flags of the right network",
 			c.Node().Status().NodeID, fsm.DescribeNetwork(s.cfg.Network), fsm.DescribeNetwork(set.GetNetwork()))
 	}
 	if _, err := c.Propose(fsmpb.NewCommand(set)); err != nil {

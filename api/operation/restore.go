@@ -126,7 +126,7 @@ func restoreProblem(err error) error {
 		{schedule.ErrRead, problem.UnreadableBackup, ": repair the destination, or restore a copy of the file"},
 		{
 			seal.ErrKeyVersion, problem.ForeignBackup,
-			": allow that version of the key again in the key management service, or use a newer backup",
+			": enable that version of the key again in the key management service, or use a newer backup",
 		},
 		{backup.ErrNotABackup, problem.NotABackup, ""},
 		{backup.ErrNewer, problem.NewerBackup, ": restore it with the version that created it, or a newer one"},

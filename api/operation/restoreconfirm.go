@@ -14,8 +14,8 @@ import (
 func (s *Service) confirmRestore(c *httpserver.Call, body wire.RestoreWord) (httpserver.Answer, error) {
 	if !body.ValidatorsStopped {
 		return httpserver.Answer{}, problem.BadField("validatorsStopped",
-			"must be true: it confirms that validators "+
-				"with this cluster's keys run only in the pods that /v1/allocations lists for them")
+			"must be true, to confirm that this cluster's keys run only in the pods "+
+				"that /v1/allocations lists for them")
 	}
 	if body.Number < 1 {
 		return httpserver.Answer{}, problem.BadField("number", "expected the number from /v1/restore")

@@ -47,7 +47,8 @@ func listDisputes(view *fsm.View) (list []wire.RestoreChange) {
 
 func kekDispute(view *fsm.View, id string) string {
 	if err := seal.WhyNotRemoved(view, id); err != nil {
-		return fmt.Sprintf("was removed after the backup, and opens new backups until it is removed again (%v)", err)
+		return fmt.Sprintf("was removed after the backup, "+
+			"and can decrypt new backups until it is removed again (%v)", err)
 	}
 	return "was removed after the backup: the leader removes it again"
 }
@@ -69,7 +70,8 @@ func poolDispute(p *fsmpb.Pool) (details []string) {
 	}
 	if d.GetUnordered() {
 		details = append(details,
-			"it is unknown which version you chose last, so these changes may have come in the other order")
+			"the cluster cannot tell which version you chose last, "+
+				"so these changes may have been made in the opposite order")
 	}
 	return details
 }
@@ -83,7 +85,7 @@ func settingsInForce(p *fsmpb.Pool) fieldTexts {
 func cloudDispute(c *fsmpb.LogicalCloud) (details []string) {
 	withheld := c.GetDisputed().GetWithheld()
 	if slices.Contains(withheld, fsm.WithheldAll) {
-		details = append(details, "is terminated, because nothing that it grants in the backup was still granted")
+		details = append(details, "is terminated, because all access that it grants in the backup was revoked later")
 	} else {
 		details = append(details, "not as in the backup: "+strings.Join(withheld, ", "))
 	}

@@ -108,7 +108,7 @@ func (s *Service) extendTokens(c *httpserver.Call, body wire.TokenExtension) (ht
 	case slices.ContainsFunc(body.IDs, func(id string) bool { return !tokenIDPattern.MatchString(id) }):
 		return httpserver.Answer{}, problem.BadField("ids", tokenIDForm)
 	case body.Expires.IsZero() != body.NeverExpires:
-		return httpserver.Answer{}, problem.BadField("expires", "give either expires or neverExpires")
+		return httpserver.Answer{}, problem.BadField("expires", "specify either expires or neverExpires")
 	}
 	expires, err := expiryWallMs(body.Expires)
 	if err != nil {
@@ -128,7 +128,7 @@ func (s *Service) extendTokens(c *httpserver.Call, body wire.TokenExtension) (ht
 func checkPodToken(c *httpserver.Call, body wire.NewToken) error {
 	switch level := c.Node().View().Meta().GetFeatureLevel(); {
 	case body.Role != wire.TokenRolePod && (body.Pod != "" || body.MaxKeys != 0):
-		return problem.BadField("pod", "only the role pod has a pod and maxKeys")
+		return problem.BadField("pod", "pod and maxKeys are allowed only with the role pod")
 	case body.Role != wire.TokenRolePod:
 		return nil
 	case len(body.Namespaces) != 1 || len(body.Projects) > 0:

@@ -8,7 +8,7 @@ import (
 )
 
 var (
-	descAttention   = gauge.Desc("attention", "Items that need a person, as this node sees them.", "code", "severity")
+	descAttention   = gauge.Desc("attention", "Items that need attention, as this node sees them.", "code", "severity")
 	descTokenExpiry = gauge.Desc("token_expiry_timestamp_seconds",
 		"When an access token of the attention list expires, or has expired.", "id", "name", "role")
 )

@@ -35,7 +35,7 @@ func readAttempt(query url.Values) (commandLineAttempt, error) {
 	}
 	if err != nil || port == 0 || !randomText.MatchString(a.state) || !randomText.MatchString(a.challenge) {
 		return a, problem.BadField("port",
-			"this link is incomplete: open the whole address that keysteward login --sso prints")
+			"this link is incomplete: open the full URL that keysteward login --sso prints")
 	}
 	return a, nil
 }

@@ -94,7 +94,7 @@ func (v *viewRequest) timelineOf(k *fsmpb.Key) activityList {
 	}
 	list := activityList{
 		Notes: []string{
-			"Only admins and auditors without limits see the whole timeline, with the pods that had this key.",
+			"Only admins and auditors without limits can see the full timeline, including the pods that had this key.",
 		},
 		request: v,
 	}

@@ -110,9 +110,8 @@ func (v *viewRequest) describeHolding(row *podRow, p listedPod) {
 	a := p.holding.Allocation
 	switch {
 	case p.holding.PoolPod != nil:
-		row.Holding = "The pods of the pool divide its keys, and the cluster signs for them. " +
-			"A pod keeps its keys until others serve them. The keys of a failed pod, " +
-			"which is paused or does not attest, are given to others as well."
+		row.Holding = "The pool's keys are divided among its pods, and the cluster signs for them. A pod keeps its " +
+			"keys until other pods serve them. If a pod is paused or does not attest, other pods get its keys too."
 		return
 	case a == nil:
 	case p.hasState("quarantined"):

@@ -47,7 +47,7 @@ func (s *Service) signInFailure(code, account string) string {
 	contact := cmp.Or(s.cfg.OIDC.Contact, "an admin")
 	ask := "Ask " + contact + "."
 	return map[string]string{
-		"ended":            "Your session has ended. Sign in to continue where you were.",
+		"ended":            "Your session has ended. Sign in to continue where you left off.",
 		"oidc-unavailable": "This cluster cannot use its identity provider. The fault is not in your account. " + ask,
 		"oidc-failed": "The identity provider did not confirm your identity. If that happens again, ask " +
 			contact + ".",

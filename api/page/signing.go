@@ -23,7 +23,7 @@ func (v *viewRequest) showSigning(row *podRow, p listedPod) {
 	}
 	for _, next := range d.Upcoming {
 		if next.Namespace == p.GetNamespace() && next.Pod == p.GetName() {
-			row.Duties += fmt.Sprintf("It proposes a block at %s UTC: do not restart it before.",
+			row.Duties += fmt.Sprintf("It proposes a block at %s UTC: do not restart it before then.",
 				next.At.UTC().Format(time.TimeOnly))
 			break
 		}

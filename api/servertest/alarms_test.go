@@ -242,7 +242,7 @@ var alarmScenarios = map[string]struct {
 	"a client lacks Gloas, and then builders": {"fork-unprepared", func(w *alarmWorld) {
 		w.configure("GLOAS_FORK_EPOCH", epochInDays(13))
 		w.noteClient(signer.ClientNote{LacksBuilderConfig: true})
-		w.requireForkCause("Pods whose validator client .*: ns/a")
+		w.requireForkCause("does not serve builder_config .*: ns/a")
 		w.noteClient(signer.ClientNote{NeedsBuilders: true})
 		w.requireForkCause("Pools that register .*: main")
 		w.noteClient(signer.ClientNote{})
@@ -265,14 +265,14 @@ var alarmScenarios = map[string]struct {
 		epoch := uint64(w.overview().Chain.ScheduledForks[0].Epoch)
 		for _, other := range []uint64{1<<63 - 1, epoch - 1, 0} {
 			w.noteClient(signer.ClientNote{GloasEpoch: &other})
-			w.requireForkCause("no date for the fork.*: ns/a")
+			w.requireForkCause("different date for the fork.*: ns/a")
 		}
 		w.noteClient(signer.ClientNote{GloasEpoch: &epoch})
 		w.requireAttention("")
-		require.NotContains(w, w.overviewPage(), "unchecked: ns/a")
+		require.NotContains(w, w.overviewPage(), "cannot be read: ns/a")
 		w.noteClient(signer.ClientNote{ScheduleUnread: true})
 		w.requireAttention("")
-		require.Contains(w, w.overviewPage(), "unchecked: ns/a")
+		require.Contains(w, w.overviewPage(), "cannot be read: ns/a")
 	}},
 	"a gas limit overrides the schedule": {"", func(w *alarmWorld) {
 		w.configure("GLOAS_FORK_EPOCH", epochInDays(13))

@@ -107,7 +107,7 @@ func TestPodsThatStopTogetherRaiseOneItemOfEachKind(t *testing.T) {
 		report(overview.Report{Chain: chain})
 		items := h.requireAttention("pool-stopped block-missed")
 		require.Len(h, items, 2)
-		require.Equal(h, "Pool default missed 2 blocks for one reason, the last in slot 1", items[1].Title)
+		require.Equal(h, "Pool default missed 2 blocks for the same reason, the last in slot 1", items[1].Title)
 		ofNamespace := h.overview(h.limitedToken(access.RoleViewer, []string{"default"}, nil)).Attention
 		require.Equal(h, 3, ofNamespace.Total, "a caller who cannot see the pool's item gets those of the pods")
 		require.Contains(h, h.pageWords("/ui/pod?open=default/a"),
@@ -162,7 +162,7 @@ func TestOverviewShowsHowAttestationsAreConfirmed(t *testing.T) {
 				Last:      now,
 			},
 		}})
-		require.Regexp(h, "Beacon node b counts as against .* Wait until it has caught up",
+		require.Regexp(h, "Beacon node b counts against .* Wait until it has caught up",
 			h.requireAttention("attestation-refused")[0].Action)
 		confirmation.Views = []beacon.View{
 			{Host: "a", State: beacon.ViewAgrees},
@@ -179,7 +179,7 @@ func TestOverviewShowsHowAttestationsAreConfirmed(t *testing.T) {
 				Last:      now,
 			},
 		}})
-		require.Contains(h, h.requireAttention("attestation-refused")[0].Action, "b was against before it fell silent")
+		require.Contains(h, h.requireAttention("attestation-refused")[0].Action, "b disputed the attestations before")
 
 		report(overview.Report{Confirmation: confirmation})
 		h.requireAttention("")

@@ -25,6 +25,6 @@ func TestRefusalOfEmptyLabelsAdvisesWhatKeepsThem(t *testing.T) {
 	require.Equal(t, http.StatusOK, h.changeCloud(`"labels":{"pod-security.kubernetes.io/enforce":"baseline"}`))
 	const cloud = `{"metadata":{"name":"c"},"spec":{"namespace":"ns","user":{"userName":"jane"},"labels":{}}}`
 	refusal := h.do(access.RoleAdmin, http.MethodPut, cloudUnderTest, cloud).Body.String()
-	require.Contains(t, refusal, "send all labels that it should keep")
+	require.Contains(t, refusal, "send all labels that the cloud should keep")
 	require.NotContains(t, refusal, "omit")
 }

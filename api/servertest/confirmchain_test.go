@@ -99,7 +99,7 @@ func TestConfirmChainEndsTheItemOfWaitingKeys(t *testing.T) {
 		failure = beacon.ErrNodesDisagree
 		require.Contains(w, confirm(body), "the beacon nodes disagree")
 		failure = errors.New("it is syncing")
-		require.Contains(w, confirm(body), "needs a synced beacon node")
+		require.Contains(w, confirm(body), "one must be synced")
 		failure = nil
 		require.Contains(w, confirm(`{"pool":"main"}`), "its signer followed another chain",
 			"the other keys have later sources")
@@ -221,10 +221,10 @@ func TestConfirmChainIsAdvisedForEachPool(t *testing.T) {
 			item := w.itemOf("source-not-justified", pool)
 			require.Contains(w, item.Text, "1 key of pool "+pool+" cannot attest")
 			require.Equal(w, "keysteward keys history confirm-chain --pool "+pool, item.Command)
-			require.NotContains(w, item.Text, "against confirming")
+			require.NotContains(w, item.Text, "a reason not to confirm")
 		}
 		w.runWithRecord(1)
-		evidence := fmt.Sprintf("epoch %d justified, which speaks against", w.node.View().HighestJustified())
+		evidence := fmt.Sprintf("epoch %d as justified. That is a reason not", w.node.View().HighestJustified())
 		require.Contains(w, w.itemOf("source-not-justified", "main").Text, evidence)
 		ofTeam := w.overview(w.limitedToken(access.RoleViewer, []string{"team"}, nil)).Attention.Items
 		ofTeam = slices.DeleteFunc(ofTeam, func(it wire.AttentionItem) bool {

@@ -65,7 +65,7 @@ func TestCloudDefaultsOfContainers(t *testing.T) {
 		201 POST CLOUDS/d/cluster-references {"metadata":{"name":"r"},"spec":{"clusterProvider":"cp","cluster":"one"}}
 		400 POST CLOUDS/d/cluster-quotas {"metadata":{"name":"q"},"spec":{"pods":"1.5"}} => not a whole number
 		201 POST CLOUDS/d/cluster-quotas {"metadata":{"name":"q"},"spec":{"limits.memory":"1Gi","cpu":"1.5"}}
-		202 POST CLOUDS/d/instantiate => do not state cpu, limits.memory,
+		202 POST CLOUDS/d/instantiate => do not specify cpu, limits.memory,
 		400 PUT ` + cloud(`,"defaultLimits":{"limits.cpu":"1"}`) + ` => expected cpu, memory
 		400 PUT ` + cloud(`,"defaultLimits":{"cpu":"-1"}`) + ` => negative
 		400 PUT ` + cloud(`,"defaultLimits":{"cpu":"1u"}`) + ` => more precise
@@ -73,7 +73,7 @@ func TestCloudDefaultsOfContainers(t *testing.T) {
 		200 PUT ` + cloud(`,"defaultLimits":{"cpu":"2"},"defaultRequests":{"memory":"1Mi"}`) +
 		` => "defaultLimits":{"cpu":"2"}
 		200 GET CLOUDS/d/status => "kind":"default-limit"
-		202 POST CLOUDS/d/update => do not state limits.memory,
+		202 POST CLOUDS/d/update => do not specify limits.memory,
 		200 GET CLOUDS/d/status => with the default 2: it exceeds cpu=1.5
 		200 PUT ` + cloud(`,"defaultLimits":{"cpu":"1","memory":"1Mi"}`) + `
 		202 POST CLOUDS/d/update`)

@@ -191,7 +191,7 @@ func TestAbsentFieldIsCalledRequired(t *testing.T) {
 		{"/v1/allocations", `{"namespace":"a","pod":"b","podUid":"?"}`, "^podUid: expected 1 to 128"},
 		{"/v1/allocations", `{"namespace":"a","pod":"b","podUid":"c"}`, "^keys: required$"},
 		{"/v1/deposits/resume", `{"chainId":1}`, "^account: required: expected 0x"},
-		{"/v1/tokens/extend", `{"ids":["0123456789abcdef"]}`, "^expires: give either"},
+		{"/v1/tokens/extend", `{"ids":["0123456789abcdef"]}`, "^expires: specify either"},
 	} {
 		w := h.admin(http.MethodPost, c.target, c.body, http.StatusBadRequest)
 		require.Regexp(t, c.detail, read[wire.Problem](t, w).Detail)

@@ -42,7 +42,7 @@ func TestStoppedSharedKeysRaiseAnItemWithoutTheChain(t *testing.T) {
 		require.Zero(w, w.First("duties-missed"), "neither a pause nor its end is a fault")
 		w.attests = false
 		w.run(4)
-		require.Contains(w, w.itemOf("duties-missed", "main").Text, "got no attestation signed")
+		require.Contains(w, w.itemOf("duties-missed", "main").Text, "signed no attestation")
 		w.attests = true
 		w.run(3)
 		require.NotContains(w, codesOf(w.overview()), "duties-missed")

@@ -24,7 +24,7 @@ func TestHealthNamesOnlyTheKeyThatMissesDuties(t *testing.T) {
 		w.isDead[17] = true
 		w.run(5, nil)
 		dead := httpserver.Hex(dayKey(17))
-		require.Contains(w, w.look().Attention.Items[0].Text, "The key that misses is "+dead)
+		require.Contains(w, w.look().Attention.Items[0].Text, "The affected key is "+dead)
 		pod := w.row("files").Object.Health
 		require.Equal(w, []string{dead}, pod.MissingKeys)
 		require.Equal(w, "1 of 30 validators misses duties.", pod.Reason)

@@ -108,10 +108,10 @@ func TestSigningHistoryImportChecksBothClocks(t *testing.T) {
 		reason string
 	}{
 		{presentEpoch + 1, "", ""},
-		{presentEpoch + 2, "", "epoch 100 by the leader's clock"},
-		{presentEpoch + 2, query(5), "epoch 100 by the leader's clock"},
+		{presentEpoch + 2, "", "epoch is 100 according to the leader's clock"},
+		{presentEpoch + 2, query(5), "epoch is 100 according to the leader's clock"},
 		{presentEpoch + 1, query(0), ""},
-		{presentEpoch + 1, query(-1), "epoch 99 by the caller's clock"},
+		{presentEpoch + 1, query(-1), "epoch is 99 according to the caller's clock"},
 		{presentEpoch, query(-1), ""},
 	} {
 		got := h.importHistory(historyFile(t, c.target, a.Keys[0]), c.query)[0]
@@ -135,7 +135,7 @@ func TestSigningHistoryOfRemoteKeys(t *testing.T) {
 	require.Equal(t, wire.KeyStateHeld, read[wire.Key](t, h.get("/v1/keys/"+a.Keys[0])).State)
 	got := h.importHistory(historyFile(t, 50, a.Keys[0]), "")[0]
 	require.Equal(t, wire.HistoryResultRejected, got.Result)
-	require.Contains(t, got.Reason, "default/remote-0 signs with it through the remote signer")
+	require.Contains(t, got.Reason, "default/remote-0 signs with this key through the remote signer")
 	public, err := validator.ParsePublicKey(a.Keys[0])
 	require.NoError(t, err)
 	require.Equal(t, uint64(40), h.node.View().SigningHistory(public[:]).GetAttestation().GetTarget())

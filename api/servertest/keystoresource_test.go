@@ -132,7 +132,7 @@ func TestHigherJustifiedEpochWarnsAgainstPodRestarts(t *testing.T) {
 				item = it
 			}
 		}
-		require.Contains(w, item.Text, fmt.Sprintf("epoch %d justified, but the chain has justified only epoch %d",
+		require.Contains(w, item.Text, fmt.Sprintf("epoch %d as justified, but the chain has justified only epoch %d",
 			w.node.View().HighestJustified(), w.chain.FinalizedEpoch+1))
 		require.Contains(w, item.Action, "Do not restart")
 		require.Equal(w, "keysteward keys history confirm-chain --keystores", item.Command)

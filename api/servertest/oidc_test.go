@@ -145,7 +145,7 @@ func TestFailedOIDCSignInIsExplained(t *testing.T) {
 		require.Equal(t, 401, o.get("/v1/session", cookiesOf(w)).Code)
 	}
 	fails(o.visit(mockoidc.MockUser{Subject: "stranger"}, "/"), "oidc-no-role", "matches the user stranger")
-	fails(o.visit(known, "/", "state=", "state=x"), "oidc-failed", "did not begin in this browser")
+	fails(o.visit(known, "/", "state=", "state=x"), "oidc-failed", "not started in this browser")
 	fails(o.do("", http.MethodGet, signin.CallbackPath, ""), "oidc-failed", "")
 	fails(o.visit(known, "/", "nonce=", "nonce=x"), "oidc-failed", "wrong nonce")
 	fails(o.visit(known, "/", "code_challenge=", "code_challenge=x"), "oidc-failed", "invalid_grant")
@@ -158,9 +158,9 @@ func TestFailedOIDCSignInIsExplained(t *testing.T) {
 	fails(o.do("", http.MethodGet, "/v1/session/oidc", ""), "oidc-unavailable", "discover --oidc-issuer")
 
 	for text, want := range map[string]string{
-		`{"role":"admin"}`: "matches everybody", `{"group":"g","role":"pod"}`: "must be admin",
+		`{"role":"admin"}`: "matches everyone", `{"group":"g","role":"pod"}`: "must be admin",
 		`{"group":"g","role":"admin","namespace":["a"]}`: "namespace",
-		`{"group":"g","role":"user","projects":["a"]}`:   "only the identities of clouds decide",
+		`{"group":"g","role":"user","projects":["a"]}`:   "only from the identities of clouds",
 		`{"group":"g","role":"admin","combine":true}`:    "combine needs exactly one",
 		`{"group":"g ","role":"admin"}`:                  "remove the spaces",
 	} {
@@ -221,7 +221,7 @@ func TestOIDCClaimsComeFromUserInfoOrAreNamedAsMissing(t *testing.T) {
 		require.Contains(t, html.UnescapeString(o.form(o.visitAs(user, "/"))), want, user)
 	}
 	require.Contains(t, o.log.String(), "more than 200 groups")
-	require.Contains(t, o.log.String(), "another subject")
+	require.Contains(t, o.log.String(), "different subjects")
 }
 
 func TestOIDCAcceptsOnlyVerifiedAddresses(t *testing.T) {

@@ -68,7 +68,7 @@ func TestUnavailableKeyEncryptionKeyWarnsOfRestarts(t *testing.T) {
 		_, exchange := h.withReports(overview.Report{Failing: failing}, http.NotFound)
 		exchange()
 		h.advance(time.Minute)
-		require.Contains(h, h.requireAttention("member-kek")[0].Action, "restart no node")
+		require.Contains(h, h.requireAttention("member-kek")[0].Action, "do not restart nodes")
 		failing["unsealed"] = "no key"
 		exchange()
 		h.advance(time.Minute)

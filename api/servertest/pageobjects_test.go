@@ -56,7 +56,7 @@ func TestKeyPageShowsFactsAndTimeline(t *testing.T) {
 		"namespace": h.limitedToken(access.RoleAdmin, []string{"default"}, nil),
 	} {
 		page := h.pageText("/ui/key?open="+key, as)
-		require.Contains(t, page, "Only admins and auditors without limits see the whole timeline", name)
+		require.Contains(t, page, "Only admins and auditors without limits can see the full timeline", name)
 		require.NotRegexp(t, "default/former|Ordinal|/v1/audit|/actions/retire", page, name)
 	}
 }

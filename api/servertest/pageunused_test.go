@@ -51,7 +51,7 @@ func TestPageOmitsWhatOnlyABeaconNodeKnows(t *testing.T) {
 	} {
 		page := h.pageWords(target)
 		require.NotRegexp(t, "Unknown|Effective|Last signature|Kubernetes node|Duties|custom", page, target)
-		require.Equal(t, 1, strings.Count(page, "A beacon node"), target)
+		require.Equal(t, 1, strings.Count(page, "With a beacon node"), target)
 	}
 	h.activate(key, 4711)
 	require.Regexp(t, "Effective ETH.*Validator 4711 active 32.00", h.pageWords("/assignments"))

@@ -160,7 +160,7 @@ func TestPersonWhoIsRemovedDuringHerRequestIsRefused(t *testing.T) {
 	}
 	require.Equal(t, http.StatusForbidden, h.kubeconfig(ofR1+"?exec=true", alice).Code)
 	require.InDelta(t, 1, h.deniedCount("identity"), 0)
-	require.Regexp(t, "no longer names .*alice@example.org", h.log.String())
+	require.Regexp(t, "no longer belongs to .*alice@example.org", h.log.String())
 }
 
 func TestEveryRouteForPeopleWithTheRoleUser(t *testing.T) {
@@ -187,7 +187,7 @@ func TestSignInCodeNeedsItsVerifierWithinAMinute(t *testing.T) {
 		h.advance(3 * time.Hour)
 		code := h.codeOf(browser)
 		h.change() // another node
-		require.Contains(h, h.redeem(code, "foreign").Body.String(), "another attempt")
+		require.Contains(h, h.redeem(code, "foreign").Body.String(), "another sign-in attempt")
 		h.advance(59 * time.Second)
 		session := withBearer(read[wire.SessionToken](h.T, h.redeem(code, codeVerifier)).Token)
 		h.advance(time.Second)

@@ -73,7 +73,7 @@ func TestDoubtfulBuildersGetAWarningAndANote(t *testing.T) {
 	h := withPools(t)
 	const capped = `"builders":[{"url":"https://a.example/?ids=1,2","maxExecutionPaymentGwei":`
 	const nothing = "^$"
-	const mistakes = "can be mistakes: a"
+	const mistakes = "may be mistakes: a"
 	for _, c := range []struct{ fields, warning, note string }{
 		{capped + `9223372036854775807}],"minBidGwei":50000000`, nothing, nothing},
 		{capped + `1000000000}]`, nothing, nothing},
@@ -82,7 +82,7 @@ func TestDoubtfulBuildersGetAWarningAndANote(t *testing.T) {
 		{capped + `500000000000000000}]`, "is 500000000 ETH", mistakes},
 		{capped + `1}]`, "almost nothing", mistakes},
 		{capped + `10000000}],"minBidGwei":50000000`, "below minBidGwei", mistakes},
-		{`"builders":[]`, "Prysm stops registering with MEV-Boost", nothing},
+		{`"builders":[]`, "Prysm stop registering with MEV-Boost", nothing},
 	} {
 		for _, path := range []string{"/v1/pools/a?dryRun=true", "/v1/pools/a"} {
 			pool := read[wire.Pool](t, h.admin(http.MethodPut, path, external+","+c.fields+"}", http.StatusOK))

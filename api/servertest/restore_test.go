@@ -129,7 +129,7 @@ func TestKeysAfterARestore(t *testing.T) {
 	require.Contains(t, a.RestsUntil, "after the restore is confirmed")
 	require.Contains(t, a.RestsUntil, "restart the pod")
 	page := h.get("/assignments", header("Accept", browser)).Body.String()
-	require.Contains(t, page, "stop only validators with keystores that are not listed for them below")
+	require.Contains(t, page, "stop only the validators whose keystores are not listed for them below")
 	for _, text := range append(a.Rest.EndedBy, page) {
 		require.NotContains(t, text, "confirm-stopped", "the pod probably still signs")
 	}

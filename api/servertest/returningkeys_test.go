@@ -126,5 +126,5 @@ func TestPoolChangeNamesThePodsThatItWouldRefuse(t *testing.T) {
 	require.Contains(t, warnings(strings.Replace(external, "default", "other", 1)),
 		"2 pods, such as default/waiting, default/web-0")
 	require.Regexp(t, "is shared.*default/web-0", warnings(external+`,"shared":{"copies":1}`))
-	require.Contains(t, warnings(external+`,"keystores":false`), "already with 1 pod, such as default/web-0")
+	require.Contains(t, warnings(external+`,"keystores":false`), "already sent to 1 pod, such as default/web-0")
 }

@@ -172,9 +172,9 @@ func TestStakeChangesAreCheckedOnTheBeaconChain(t *testing.T) {
 		exit  = `"kind":"exit"`
 		topUp = `"kind":"top-up","amountGwei":1000000000`
 	)
-	put("a", `"kind":"withdrawal"`, http.StatusBadRequest, "positive amount")
+	put("a", `"kind":"withdrawal"`, http.StatusBadRequest, "must be positive")
 	b.validator.WithdrawalCredentials = validator.AddressCredentials([20]byte{0xee})
-	put("a", exit, http.StatusConflict, "only the withdrawal address")
+	put("a", exit, http.StatusConflict, "from the withdrawal address")
 	b.validator.WithdrawalCredentials = validator.AddressCredentials(planner.Account)
 	b.validator.ActivationEpoch = 1 << 40
 	put("a", exit, http.StatusConflict, "recently")

@@ -110,10 +110,10 @@ func TestSuspendingAnAddressIsNoSuccessIfPeopleHaveNone(t *testing.T) {
 		user := access.User{Subject: subject, Groups: []string{"admin"}}
 		require.Empty(t, h.suspend(nina).Gaps)
 		clusters.sweeps = []clouds.Sweep{{Holders: []clouds.Person{{Subject: subject, Email: user.Address()}}}}
-		require.Contains(t, h.suspend(nina).Gaps[0], "gives no address")
+		require.Contains(t, h.suspend(nina).Gaps[0], "returns no address")
 		clusters.sweeps = nil
 		h.get("/v1/session", h.browserOf(user))
-		require.Contains(t, h.suspend(nina).Gaps[0], "gives no address")
+		require.Contains(t, h.suspend(nina).Gaps[0], "returns no address")
 		require.Empty(t, h.suspend(fmt.Sprintf(`{"subject":%q}`, subject)).Gaps)
 	}
 }

@@ -43,8 +43,8 @@ func TestVerdictWarnsOfTotalLossesBeyondChance(t *testing.T) {
 		reason string
 		warns  bool
 	}{
-		"five small pods":   {small(6, false), 5, "can be chance", true},
-		"two of many":       {small(20, false), 2, "can be chance", false},
+		"five small pods":   {small(6, false), 5, "by chance", true},
+		"two of many":       {small(20, false), 2, "by chance", false},
 		"most keys of one":  {[]dayPod{{"pod-0", 20, false}}, 19, "1 of its 20 validators attested", true},
 		"one key of two":    {[]dayPod{{"pod-0", 2, false}}, 1, "1 of its 2 validators attested", false},
 		"nothing is signed": {small(1, true), 1, "No attestation was signed", true},
@@ -98,7 +98,7 @@ func TestSmallPodCountsItsMissesAndGuessesNoStart(t *testing.T) {
 					require.True(w, restarts || health.Since.Equal(w.clock.Start(began)))
 				})
 				require.Equal(w, []string{
-					fmt.Sprintf("Its validator missed epoch %d, which can be chance.", began),
+					fmt.Sprintf("Its validator missed epoch %d, which can happen by chance.", began),
 					fmt.Sprintf("Its validator missed 2 epochs in a row, up to epoch %d.", began+1),
 				}, slices.Compact(reasons))
 			})

@@ -56,7 +56,8 @@ func (s *Server) forwardReport(
 	if len(body) > shortReportBytes {
 		leave, err := s.queueLongReport(r.Context(), holder)
 		if err != nil {
-			return none, fmt.Errorf("%w: other pods' lists of keys are waiting: %w", signer.ErrUnavailable, err)
+			return none, fmt.Errorf("%w: key lists of other pods are waiting to be processed: "+
+				"%w", signer.ErrUnavailable, err)
 		}
 		defer leave()
 	}
@@ -64,7 +65,7 @@ func (s *Server) forwardReport(
 	if json.Unmarshal(body, &report) != nil || !isValidReport(&report) {
 		return none, &message.Error{
 			Kind:   message.Malformed,
-			Detail: "expected a report with a state, and a pool's name or none",
+			Detail: "expected a report with a state and an optional pool name",
 		}
 	}
 	f.Pod, err = holder.PodIn(report.Pool)

@@ -135,7 +135,7 @@ func newRejection(err error, secrets outside.Secrets) rejection {
 		return rejection{text: "exchange the code: " + secrets.Quote(err.Error())}
 	}
 	r := rejection{status: answer.Response.StatusCode, code: answer.ErrorCode}
-	r.text = fmt.Sprintf("the provider answered the code with status %d", r.status)
+	r.text = fmt.Sprintf("the provider answered the code exchange with status %d", r.status)
 	if r.code != "" {
 		r.text += " and error " + secrets.Quote(providerError(r.code, answer.ErrorDescription))
 	}

@@ -129,18 +129,18 @@ func (id *identity) missingClaimsHint() string {
 		list = append(list, `the provider sent no claim "email"`)
 	case id.hasUnverifiedEmail() && !stated:
 		list = append(list,
-			`the claim "email" does not count, because the provider sent neither "email_verified" nor "xms_edov": `+
-				"an operator can name its domain in --oidc-email-domains")
+			"the claim \"email\" is ignored, because the provider sent neither \"email_verified\" nor \"xms_edov\": "+
+				"an operator can add its domain to --oidc-email-domains")
 	case id.hasUnverifiedEmail():
 		list = append(list,
-			`the claim "email" does not count, because "email_verified" is not true, or "xms_edov" is false`)
+			"the claim \"email\" is ignored, because \"email_verified\" is not true, or \"xms_edov\" is false")
 	}
 	switch {
 	case id.hasGroups():
 	case id.omitsGroups():
-		list = append(list, fmt.Sprintf("the provider left out the claim %q, "+
-			"as Entra ID does for a user in more than 200 groups: "+
-			"let it send only the groups that are assigned to the application", id.groupsClaim))
+		list = append(list, fmt.Sprintf("the provider omitted the claim %q, as Entra ID does for a user in more than "+
+			"200 groups: configure it to send only the groups that are assigned to the "+
+			"application", id.groupsClaim))
 	default:
 		list = append(list, fmt.Sprintf("the provider sent no claim %q", id.groupsClaim))
 	}

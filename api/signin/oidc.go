@@ -133,7 +133,8 @@ func (s *Service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	hasAttempt := s.cookies.Read(c.Request(), attemptCookie, &a) && !time.Now().After(a.Expires)
 	if !hasAttempt || subtle.ConstantTimeCompare([]byte(a.State), []byte(query.Get("state"))) != 1 {
 		return s.redirectFailed(c, a, "oidc-failed",
-			errors.New("the sign-in expired, or did not begin in this browser at the host of --oidc-redirect-url")), nil
+			errors.New("the sign-in expired, "+
+				"or was not started in this browser on the host of --oidc-redirect-url")), nil
 	}
 	if a.AddedEmail && query.Get("error") == "invalid_scope" {
 		return s.sendToProvider(c, a) // The provider does not allow this client the scope.

@@ -161,7 +161,7 @@ func (p *provider) identify(ctx context.Context, code string, a attempt) (*ident
 	case info.Subject != token.Subject || info.Claims(&userInfoClaims) != nil:
 		// See OpenID Connect Core, section 5.3.2.
 		return nil, p.recordFault(signinhealth.UserInfoFails,
-			"the provider's UserInfo is about another subject than its ID token")
+			"the provider's UserInfo and its ID token name different subjects")
 	default:
 		p.health.Pass(signinhealth.UserInfoFails, signinhealth.AddressSuspended)
 	}

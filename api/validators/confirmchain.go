@@ -78,7 +78,7 @@ func keysToConfirm(view *fsm.View, body wire.ChainConfirmation) (_ *fsmpb.Confir
 func (s *Service) addAgreedChain(ctx context.Context, command *fsmpb.ConfirmChain) error {
 	if s.cfg.AgreedChain == nil {
 		return problem.New(problem.NoBeaconNode,
-			"the servers cannot know which epoch the chain has justified: start them with --beacon-api")
+			"the servers need a beacon node to learn the justified epoch: start them with --beacon-api")
 	}
 	chain, err := s.requireChain()
 	if err != nil {
@@ -89,11 +89,12 @@ func (s *Service) addAgreedChain(ctx context.Context, command *fsmpb.ConfirmChai
 	agreed, err := s.cfg.AgreedChain(ctx)
 	if errors.Is(err, beacon.ErrNodesDisagree) {
 		return problem.New(problem.WrongState,
-			"nothing was confirmed, because %v: find out which chain is right, and repair the other node", err)
+			"nothing was confirmed, because %v: "+
+				"find out which chain is right, and repair the beacon node that is wrong", err)
 	}
 	if err != nil {
 		return problem.New(problem.WrongState,
-			"nothing was confirmed: that needs a synced beacon node, and answers of all: %v", err)
+			"nothing was confirmed, because all beacon nodes must answer, and one must be synced: %v", err)
 	}
 	now := chain.timeAt(time.Now())
 	command.HeadSlot = agreed.HeadSlot

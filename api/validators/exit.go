@@ -45,7 +45,7 @@ func errRestoreOpen() error {
 func errNoBeaconNode() error {
 	return problem.New(problem.NoBeaconNode,
 		"the servers have no beacon node: start them with --beacon-api, "+
-			"or sign the exit only, with its validator index, and submit it elsewhere")
+			"or specify the validator index to only sign the exit, and submit it elsewhere")
 }
 
 // exitingKey parses a public key and looks it up, after confirming that this node is the leader.
@@ -79,7 +79,7 @@ func (s *Service) exitValidator(c *httpserver.Call, body wire.ExitRequest) (http
 	return s.signExit(c, c.Param("pubkey"), body)
 }
 
-var errExiting = errors.New("the validator already exits, or has exited")
+var errExiting = errors.New("the validator is already exiting, or has exited")
 
 // exitRejectionTimeout is how long a request for an exit waits to learn whether the beacon nodes
 // reject the exit. Older clients repeat the request after 10 seconds.

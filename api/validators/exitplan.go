@@ -92,7 +92,7 @@ func (c Chain) predictExit(
 		possible := v.ActivationEpoch + rules.MinActiveEpochs
 		facts.Phase = conditions.Active
 		if possible > reached {
-			facts.ExitWait = "it can exit from " + c.startOf(possible).Format(time.RFC3339)
+			facts.ExitWait = "the earliest time for its exit is " + c.startOf(possible).Format(time.RFC3339)
 		}
 		exit = max(present, possible, v.LastPendingEpoch) + rules.ExitDelay
 		withdrawable = exit + rules.WithdrawalDelay
@@ -172,7 +172,8 @@ func givenForkVersion(chain *Chain, text string) ([4]byte, error) {
 	case err != nil || len(version) != 4:
 		return [4]byte{}, problem.BadField("capellaForkVersion", "expected 0x and 8 hex digits")
 	case chain.CapellaForkVersion != [4]byte{} && chain.CapellaForkVersion != [4]byte(version):
-		return [4]byte{}, problem.BadField("capellaForkVersion", "it is 0x%x on this network", chain.CapellaForkVersion)
+		return [4]byte{}, problem.BadField("capellaForkVersion", "the version is 0x%x on this "+
+			"network", chain.CapellaForkVersion)
 	}
 	return [4]byte(version), nil
 }

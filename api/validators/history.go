@@ -60,8 +60,8 @@ func (s *Service) importHistory(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	if file.GenesisValidatorsRoot != chain.GenesisValidatorsRoot {
 		return httpserver.Answer{}, problem.New(problem.OtherChain,
-			"genesis_validators_root is %s in the file, but %s is the chain of this cluster: "+
-				"use the file of a validator on this chain",
+			"genesis_validators_root is %s in the file, but %s in this cluster: "+
+				"use the file of a validator on this cluster's chain",
 			httpserver.Hex(file.GenesisValidatorsRoot[:]), httpserver.Hex(chain.GenesisValidatorsRoot[:]))
 	}
 	for attempt := 1; ; attempt++ {
@@ -119,16 +119,18 @@ func (c Chain) planImport(
 func (c Chain) rejectHistory(view *fsm.View, known *fsmpb.Key, k signinghistory.Key, clocks []epochClock) string {
 	h := known.GetHolder()
 	if known.GetState() == fsmpb.KeyState_KEY_STATE_SHARED {
-		return "the pods of its shared pool sign with it: move it to another pool first"
+		return "the pods of a shared pool sign with this key: move it to another pool first"
 	}
 	if known.GetState() == fsmpb.KeyState_KEY_STATE_HELD && view.Allocation(h.GetNamespace(), h.GetName()).GetRemote() {
-		return fmt.Sprintf("pod %s signs with it through the remote signer: release the pod's keys first", h.FullName())
+		return fmt.Sprintf("pod %s signs with this key through the remote signer: "+
+			"release the pod's keys first", h.FullName())
 	}
 	last := k.LastEpoch(uint64(c.SlotsPerEpoch)) //nolint:gosec // positive
 	for _, clock := range clocks {
 		if last > clock.epoch+1 {
 			return fmt.Sprintf(
-				"the file has epoch %d, but it is epoch %d by %s: correct the clock, or use another file",
+				"the file has epoch %d, but the current epoch is %d according to %s: "+
+					"correct the clock, or use another file",
 				last, clock.epoch, clock.name)
 		}
 	}
@@ -168,8 +170,9 @@ func (s *Service) exportHistory(c *httpserver.Call, body wire.HistoryExport) (ht
 			return httpserver.Answer{}, problem.New(problem.NotFound, "key %s does not exist", httpserver.Hex(pubkey))
 		}
 		if !body.Force && mayStillSign(view, k) {
-			return httpserver.Answer{}, problem.New(problem.KeyInUse, "key %s is %s and its holder may still sign: "+
-				"the file would be outdated at once. Stop the validator and release its keys first, or use force",
+			return httpserver.Answer{}, problem.New(problem.KeyInUse, "key %s is %s and its holder may still sign, "+
+				"so the file would be outdated at once: "+
+				"stop the validator and release its keys first, or use force",
 				httpserver.Hex(pubkey), keyState(k.GetState()))
 		}
 		h := view.HistoryForOthers(k, body.ExportID, now)

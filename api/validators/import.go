@@ -22,7 +22,7 @@ func (s *Service) importKeys(c *httpserver.Call, body wire.SealedKeys) (httpserv
 	}
 	if body.Recipient.Kem != s.seedRecipient.Kem || !bytes.Equal(body.Recipient.Key, s.seedRecipient.Key) {
 		return httpserver.Answer{}, problem.New(problem.StaleRecipient,
-			"the keys are encrypted for another node, or for this one before its restart: read /v1/seed again")
+			"the keys are encrypted for another node, or this node has restarted since: read /v1/seed again")
 	}
 	plaintext, err := body.Sealed.Open(s.seedKey, wire.ImportInfo(c.Node().View().Meta().GetClusterId()))
 	if err != nil {
@@ -200,7 +200,7 @@ func quarantineEnd(k *fsmpb.Key) string {
 	case k.GetProof() == nil:
 		return "until an operator confirms that no other validator uses it: run keysteward keys confirm-stopped"
 	case fsm.IsContradicted(k):
-		return fmt.Sprintf("until it is confirmed again, because it signed in epoch %d: "+
+		return fmt.Sprintf("until the stop is confirmed again, because the key signed in epoch %d: "+
 			"stop the other validator client permanently, then run keysteward keys confirm-stopped",
 			k.GetProof().GetActiveEpoch())
 	case fsm.WaitsForChain(k):

@@ -36,7 +36,7 @@ func (s *Service) checkKeys(c *httpserver.Call, body wire.KeyCheck) (httpserver.
 		return httpserver.Answer{}, problem.BadField("operation", "must be erase, exit, export, import, move or retire")
 	case op != conditions.Import && (op == conditions.Move) != (body.Pool != ""):
 		return httpserver.Answer{}, problem.BadField("pool",
-			"a move needs it, an import can have it, other operations have none")
+			"required for a move, optional for an import, and not allowed for other operations")
 	case body.Pool != "" && !c.Caller.HasPool(body.Pool):
 		return httpserver.Answer{}, c.DenyAccess("pool " + problem.Quote(body.Pool))
 	}

@@ -62,16 +62,16 @@ func (s *Service) beginOffer(c *httpserver.Call) (*fsm.View, *fsmpb.Pool, error)
 	case pool == nil:
 		return nil, nil, cmp.Or(checkPool(view, c.Param("pool")),
 			error(problem.BadField("pool",
-				"the cluster pays for the keys of the pool default: name a pool with spec.payer external")))
+				"the cluster itself pays for the keys of the default pool: name a pool whose spec.payer is external")))
 	case s.cfg.Stakes == nil:
 		return nil, nil, problem.New(problem.WrongState,
-			"the servers would not see the deposits: "+
-				"start them with --execution-rpc; with --deposits off they need no funding account")
+			"the servers need an execution client to detect the deposits: "+
+				"start them with --execution-rpc (with --deposits off, they need no funding account)")
 	case view.Secret(fsm.SecretSeed) == nil:
 		return nil, nil, problem.New(problem.WrongState, "the cluster has no seed: run keysteward init")
 	case fsm.WithdrawalAddressReverted(pool) && !view.RestoreOpen():
-		return nil, nil, problem.New(problem.WrongState, "a restore gave pool %s a former withdrawal address: "+
-			"see keysteward restore status, and apply the pool first", pool.GetName())
+		return nil, nil, problem.New(problem.WrongState, "a restore reverted pool %s to an earlier withdrawal "+
+			"address: see keysteward restore status, and apply the pool first", pool.GetName())
 	}
 	return view, pool, nil
 }
@@ -129,7 +129,7 @@ func checkOffer(view *fsm.View, pool *fsmpb.Pool, body wire.OfferRequest) error 
 		return problem.BadField("from", "%d is not a position in a batch of %d keys", body.From, body.Count)
 	case pool.GetSettings().GetExternal() && !view.RestoreOpen() && !view.Meta().GetOffers().GetSearchDone():
 		return problem.New(problem.NotReady, "the leader is searching the chain for earlier deposits of this seed: %s",
-			cmp.Or(view.DepositStatus().GetDetail(), "that takes seconds"))
+			cmp.Or(view.DepositStatus().GetDetail(), "try again in a few seconds"))
 	case body.AmountGwei != 0:
 		return checkAmount(body.AmountGwei, pool.GetSettings())
 	}
@@ -150,9 +150,9 @@ func checkUnpaidOffers(c access.Caller, view *fsm.View, pool *fsmpb.Pool, body w
 		return nil
 	}
 	if unpaid := view.UnpaidOffers(pool.GetId()); int64(unpaid)+body.Count > maxUnpaidOffers {
-		return problem.New(problem.TooMany, "pool %s has offered %d keys that got no deposit, "+
-			"and %d more would exceed the limit of %d: use those first, or ask "+
-			"an admin of the whole cluster", pool.GetName(), unpaid, body.Count, maxUnpaidOffers)
+		return problem.New(problem.TooMany, "pool %s has %d offered keys without a deposit, "+
+			"and %d more would exceed the limit of %d: use those keys first, "+
+			"or ask an admin of the whole cluster", pool.GetName(), unpaid, body.Count, maxUnpaidOffers)
 	}
 	return nil
 }
@@ -193,15 +193,15 @@ func (s *Service) signDepositData(
 	err := keys.OnAllCores(c.Context(), len(pubkeys), func(i int) error {
 		k := view.Key(pubkeys[i])
 		if k.GetState() != fsmpb.KeyState_KEY_STATE_OFFERED || view.PoolOf(k) != c.Param("pool") {
-			return problem.New(problem.WrongState, "key 0x%x of this batch has a deposit, "+
-				"or was retired or moved, and must not be paid for again: keysteward deposits "+
-				"export --pool writes the deposit data of the others", pubkeys[i])
+			return problem.New(problem.WrongState, "key 0x%x of this batch has a deposit, or was retired or moved, "+
+				"so it must not be paid for again: "+
+				"get the deposit data of the other keys with keysteward deposits export --pool", pubkeys[i])
 		}
 		t := view.TermsOf(k)
 		if view.OfferDiffers(k, view.Pool(c.Param("pool"))) {
-			return problem.New(problem.WrongState, "key 0x%x of this batch "+
-				"has the withdrawal credentials 0x%x, but the pool was changed since: "+
-				"change it back, or begin a new batch", pubkeys[i], t.GetCredentials())
+			return problem.New(problem.WrongState, "key 0x%x of this batch has the withdrawal credentials 0x%x, "+
+				"but the pool has changed since: "+
+				"revert that change, or start a new batch", pubkeys[i], t.GetCredentials())
 		}
 		d := validator.DepositData{
 			PublicKey:   validator.PublicKey(pubkeys[i]),
@@ -300,7 +300,7 @@ func (s *Service) readRegistration(view *fsm.View, body wire.Registration) (want
 	switch n := len(body.Deposits); {
 	case n > maxRegistration || body.Complete == (n > 0):
 		return nil, problem.BadField("deposits",
-			"%d entries: expected 1 to %d, or none with complete", n, maxRegistration)
+			"%d entries: expected 1 to %d, or none if complete is true", n, maxRegistration)
 	case body.Complete && !view.Meta().GetOffers().GetSearchDone():
 		return nil, problem.New(problem.NotReady, "the leader is searching the chain for earlier deposits of this seed")
 	}

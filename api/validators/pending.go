@@ -35,8 +35,8 @@ func pendingStatus(view *fsm.View, body allocationBody) wire.PendingAllocation {
 	}
 	p := PendingOf(view, r)
 	if (p.Depositing > 0 || p.Reason.Code == reasonGenerating) && awaitsConfirmation(view) {
-		p.Reason.Detail += "; warning: new keys are " +
-			"paid for while imported or adopted keys await keysteward keys confirm-stopped"
+		p.Reason.Detail += "; warning: the cluster is paying for new keys, " +
+			"although imported or adopted keys are waiting for keysteward keys confirm-stopped"
 	}
 	return p
 }
@@ -92,7 +92,8 @@ func supersededStatus(view *fsm.View, body allocationBody, r *fsmpb.Request) wir
 	if r != nil {
 		p.Reason = wire.Reason{
 			Code: reasonOtherUID,
-			Detail: fmt.Sprintf("UID %s of this pod has requested keys: repeat the request if your pod is newer",
+			Detail: fmt.Sprintf("another pod with this name (UID %s) has requested keys: "+
+				"repeat the request if your pod is newer",
 				r.GetPod().GetUid()),
 		}
 	}
@@ -193,9 +194,9 @@ func whyUnpaid(pool *fsmpb.Pool) string {
 	case s.GetExternal():
 		return "another party pays for them; see keysteward keys generate"
 	case s.GetMaxKeys() > 0 && pool.GetCounted() >= uint64(s.GetMaxKeys()):
-		return fmt.Sprintf("it has had its spec.maxKeys of %d", s.GetMaxKeys())
+		return fmt.Sprintf("it has reached its spec.maxKeys of %d", s.GetMaxKeys())
 	}
-	return "nothing is paid until an admin names the pool of adopted keys with keysteward keys move"
+	return "nothing is paid until an admin moves the adopted keys to a pool with keysteward keys move"
 }
 
 func otherUIDText(m *fsmpb.Meta, a *fsmpb.Allocation) string {

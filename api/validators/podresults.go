@@ -11,9 +11,10 @@ import (
 
 var (
 	descPodResults = gauge.Desc("pool_pod_results_total",
-		"Blocks, sync duties and votes of a pod of a shared pool; on the leader.",
+		"Blocks, sync duties and votes of a pod of a shared pool. Only the leader reports this.",
 		"pool", "pod_namespace", "pod_name", "result")
-	descPodFault = gauge.Desc("pool_pod_fault", "1 for each fault of a pod of a shared pool; on the leader.",
+	descPodFault = gauge.Desc("pool_pod_fault", "1 for each fault of a pod of a shared pool. "+
+		"Only the leader reports this.",
 		"pool", "pod_namespace", "pod_name", "fault")
 )
 

@@ -74,7 +74,7 @@ func biddingOf(spec wire.PoolSpec) (*fsmpb.Bidding, error) {
 	switch {
 	case spec.Builders == nil && (spec.BuilderBoostFactor != nil || spec.MinBidGwei != 0):
 		return nil, problem.BadField("builders",
-			"missing, but builderBoostFactor and minBidGwei need it: list the builders, or write []")
+			"missing, but builderBoostFactor and minBidGwei need it: list the builders, or use []")
 	case spec.Builders == nil:
 		return nil, nil
 	case len(*spec.Builders) > fsm.MaxBuilders:
@@ -103,7 +103,8 @@ func biddingOf(spec wire.PoolSpec) (*fsmpb.Bidding, error) {
 		b.Builders = append(b.Builders, builder)
 	}
 	if size := proto.Size(b); size > fsm.MaxBiddingBytes {
-		return nil, problem.BadField("builders", "they take %d bytes: expected at most %d", size, fsm.MaxBiddingBytes)
+		return nil, problem.BadField("builders", "the list has %d bytes: "+
+			"expected at most %d", size, fsm.MaxBiddingBytes)
 	}
 	return b, nil
 }
@@ -149,7 +150,7 @@ func builderOf(entry wire.Builder, field string) (*fsmpb.Builder, error) {
 // matches only before the start of another URL or at the end.
 var urlList = regexp.MustCompile(`^[^?]*([,;|"']|://[^?]*://)|[,;|](\w+://|\w+@|$)`)
 
-const urlListAdvice = "it looks like a list of URLs: give each relay its own entry, without separators or quotes"
+const urlListAdvice = "the value looks like a list of URLs: give each relay its own entry, without separators or quotes"
 
 // checkSingleURLs rejects a builder URL that looks like a list of URLs. A value that the pool
 // already has is accepted, so that the pool's other settings can still be changed.
@@ -180,7 +181,7 @@ func checkBuilderURL(text, field string) error {
 	}
 	if _, hasPassword := u.User.Password(); hasPassword {
 		return problem.BadField(field,
-			"it has a password, but every reader of the pool sees its builders: remove the password")
+			"the URL contains a password, which everyone who can read the pool would see: remove the password")
 	}
 	return nil
 }

@@ -211,7 +211,7 @@ func checkPoolName(name string) error {
 	switch {
 	case name == fsm.DefaultPool:
 		return problem.BadField("name",
-			"the settings of the pool default are the servers' flags: change those, or choose another name")
+			"the default pool takes its settings from the servers' flags: change those flags, or choose another name")
 	case !naming.IsLabel(name):
 		return problem.BadField("name",
 			"%s: expected at most 63 lower-case letters, digits and hyphens", problem.Quote(name))
@@ -227,10 +227,11 @@ func (s *Service) checkPayer(settings, old *fsmpb.PoolSettings) error {
 	case settings.GetExternal(), !old.GetExternal() && bytes.Equal(old.GetWithdrawalAddress(), address):
 	case s.cfg.Stakes == nil:
 		return problem.BadField("payer",
-			"the servers have no execution client and pay for nothing: use external, or set --execution-rpc")
+			"the servers have no execution client, so they cannot pay deposits: use external, or set --execution-rpc")
 	case !s.cfg.Stakes.Allows(validator.Credentials(fsm.CredentialsOf(settings))):
-		return problem.BadField("withdrawalAddress", "the cluster pays only to the addresses in the servers' flags: "+
-			"add %s to --allowed-withdrawal-addresses, or use the payer external", addressText(address))
+		return problem.BadField("withdrawalAddress", "the cluster pays deposits only for withdrawal addresses in the "+
+			"servers' flags: add %s to --allowed-withdrawal-addresses, "+
+			"or set the payer to external", addressText(address))
 	}
 	return nil
 }

@@ -189,14 +189,14 @@ func checkNumbers(spec wire.PoolSpec) error {
 		return problem.BadField("maxKeys", "%d is not between 1 and %d: omit it for no limit",
 			spec.MaxKeys, maxPoolKeys)
 	case shared != wire.PoolSharing{} && (shared.Copies < 1 || shared.Copies > fsm.MaxCopies):
-		return problem.BadField("shared.copies", "%d is not between 1 and %d: say how many pods serve each key",
+		return problem.BadField("shared.copies", "%d is not between 1 and %d: specify how many pods serve each key",
 			shared.Copies, fsm.MaxCopies)
 	case shared.Keys < 0 || shared.Keys > cmp.Or(spec.MaxKeys, maxPoolKeys):
 		return problem.BadField("shared.keys", "%d is not between 0 and maxKeys, %d",
 			shared.Keys, cmp.Or(spec.MaxKeys, maxPoolKeys))
 	case external && shared.Keys > 0:
 		return problem.BadField("shared.keys",
-			"the cluster pays for no keys of this pool: omit it, and run keysteward keys generate")
+			"the cluster does not pay for this pool's keys: omit the field, and run keysteward keys generate")
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ func biddingWarnings(b *fsmpb.Bidding) (warnings []string) {
 			`write the unit, as in "0.05 ETH"`, field, eth, effect))
 	}
 	if b.GetMinBidGwei() > highestUsualMinBid {
-		wrongUnit("minBidGwei", b.GetMinBidGwei(), "hardly any bid counts")
+		wrongUnit("minBidGwei", b.GetMinBidGwei(), "almost every bid is ignored")
 	}
 	for i, builder := range b.GetBuilders() {
 		field := fmt.Sprintf("builders[%d]", i)
@@ -49,12 +49,12 @@ func biddingWarnings(b *fsmpb.Bidding) (warnings []string) {
 		switch gwei := builder.GetMaxExecutionPaymentGwei(); {
 		case gwei == 0, gwei == math.MaxInt64:
 		case gwei > highestUsualCap:
-			wrongUnit(field+".maxExecutionPaymentGwei", gwei, "promises count as if it were unlimited")
+			wrongUnit(field+".maxExecutionPaymentGwei", gwei, "promised payments count practically without limit")
 		case gwei < lowestUsualCap:
-			wrongUnit(field+".maxExecutionPaymentGwei", gwei, "promises count as almost nothing")
+			wrongUnit(field+".maxExecutionPaymentGwei", gwei, "promised payments count as almost nothing")
 		case gwei < b.GetMinBidGwei():
-			warnings = append(warnings, field+".maxExecutionPaymentGwei is below minBidGwei, "+
-				"so no bid counts that is only promised: raise the cap, or lower the minimum")
+			warnings = append(warnings, field+".maxExecutionPaymentGwei is below minBidGwei, so bids with only a "+
+				"promised payment are always ignored: raise maxExecutionPaymentGwei, or lower minBidGwei")
 		}
 	}
 	return warnings
@@ -82,9 +82,9 @@ func amountWarnings(s *fsmpb.PoolSettings) []string {
 // is nil if it is new.
 func changeWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) (warnings []string) {
 	if hasEmptyBuilders(s) && !hasEmptyBuilders(pool.GetSettings()) {
-		warnings = append(warnings, "with an empty list of builders, Prysm stops registering "+
-			"with MEV-Boost at once, even before Gloas: to keep its relays until the fork, "+
-			"remove builders or list the relays, and apply the empty list afterwards")
+		warnings = append(warnings, "an empty list of builders makes Prysm stop registering with MEV-Boost at once, "+
+			"even before Gloas: to keep its relays until the fork, omit builders or list the relays, "+
+			"and apply the empty list after the fork")
 	}
 	if pool == nil {
 		return warnings
@@ -131,12 +131,12 @@ func podWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) (warni
 		}
 	}
 	warn(inForbiddenNamespace, "the pool does not allow the namespace of %s, such as %s: "+
-		"such a pod keeps the keys that it has or has requested, and signs with them, "+
-		"but gets none when it restarts; to end that now, stop it and run keysteward release")
-	warn(withOwnAllocation, "the pool is shared, but keys stay allocated to %s, such as %s: such a pod signs on, "+
-		"but its replacement gets no keys until it joins the pool with keysteward signer-proxy --pool")
-	warn(withKeystores, "keystores are already with %s, such as %s: they cannot be taken back, "+
-		"and a pod that restarts gets no keys until it uses the remote signer")
+		"these pods keep signing with the keys that they hold or have requested, but get no keys after a restart; "+
+		"to end their access now, stop them and run keysteward release")
+	warn(withOwnAllocation, "the pool is shared, but keys stay allocated to %s, such as %s: these pods keep signing, "+
+		"but a replacement pod gets no keys until it joins the pool with keysteward signer-proxy --pool")
+	warn(withKeystores, "keystores were already sent to %s, such as %s: "+
+		"they cannot be revoked, and a pod that restarts gets no keys until it uses the remote signer")
 	return warnings
 }
 
@@ -145,8 +145,8 @@ func podWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) (warni
 func formerCredentialsWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) (warnings []string) {
 	if keys, former := otherCredentials(view, view.OfferedKeys(pool.GetId(), 0), s); keys > 0 {
 		warnings = append(warnings, fmt.Sprintf("the withdrawal credentials of %s stay %s: "+
-			"files that were handed out still pay to them, so ask for those back, "+
-			"and generate new keys", format.Plural(keys, "offered key"), former))
+			"deposit data that you have already distributed still uses them, "+
+			"so recall those files and generate new keys", format.Plural(keys, "offered key"), former))
 	}
 	if keys, former := otherCredentials(view, view.KeysWithFixedTerms(pool.GetId()), s); keys > 0 {
 		warnings = append(warnings,

@@ -65,16 +65,16 @@ func (s *Service) checkRequest(c *httpserver.Call, r allocationBody) error {
 		return problem.BadField("keys", "%d is not between 1 and %d", r.Keys, limit)
 	}
 	if r.Shrink && !r.RemoteSigner {
-		return problem.BadField("shrink", "keystores cannot be taken back: it needs remoteSigner")
+		return problem.BadField("shrink", "requires remoteSigner, because keystores cannot be taken back")
 	}
 	if by.RemoteKeysOnly && !r.RemoteSigner {
 		return c.Deny("limits", problem.New(problem.Forbidden,
-			"the servers' --pods or its role allow pod %s no keystores: "+
+			"pod %s may not get keystores, because of its role or the servers' --pods: "+
 				"request keys with the remote signer (keysteward allocate --remote-signer)", by.Name))
 	}
 	if r.RemoteSigner && (r.Recipient != nil || r.SlashingProtection) {
 		return problem.BadField("remoteSigner",
-			"keys with the remote signer have no keystores: omit recipient and slashingProtection")
+			"keys that use the remote signer have no keystores: omit recipient and slashingProtection")
 	}
 	if r.SlashingProtection && s.cfg.Chain == nil {
 		return problem.New(problem.NoWatermarks,

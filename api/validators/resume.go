@@ -31,7 +31,8 @@ func resumeDeposits(c *httpserver.Call, body wire.SeenStop) (httpserver.Answer, 
 	unseen := func(kind fsm.StopKind) bool { return !slices.Contains(fsm.StopKindsOf(body.Reason), kind) }
 	if stop != nil && body.Reason != "" && slices.ContainsFunc(fsm.StopKindsOf(stop.GetReason()), unseen) {
 		return httpserver.Answer{}, problem.New(problem.StaleStop,
-			"nothing was resumed, because the stop has a new reason; deal with each, then resume again: %s",
+			"nothing was resumed, because deposits are stopped for a new reason; "+
+				"resolve every reason, then resume again: %s",
 			stop.GetReason())
 	}
 	return c.Change(fsmpb.NewCommand(&fsmpb.ResumeDeposits{

@@ -33,7 +33,7 @@ func (s *Service) putSeed(c *httpserver.Call, body wire.SealedSeed) (httpserver.
 	}
 	if body.Recipient.Kem != s.seedRecipient.Kem || !bytes.Equal(body.Recipient.Key, s.seedRecipient.Key) {
 		return httpserver.Answer{}, problem.New(problem.StaleRecipient,
-			"the seed is encrypted for another node, or for this one before its restart: read /v1/seed again")
+			"the seed is encrypted for another node, or this node has restarted since: read /v1/seed again")
 	}
 	plaintext, err := body.Sealed.Open(s.seedKey, wire.SeedInfo(c.Node().View().Meta().GetClusterId()))
 	if err != nil {

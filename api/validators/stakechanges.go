@@ -19,7 +19,7 @@ func (s *Service) changeStake(c *httpserver.Call, body wire.StakeOperation) (htt
 	id := c.Param("id")
 	if !stakeChangeID.MatchString(id) {
 		return httpserver.Answer{}, problem.BadField("id",
-			"expected 1 to 100 letters, digits, dots, hyphens and underscores, of which the first is a letter or digit")
+			"expected 1 to 100 letters, digits, dots, hyphens and underscores, starting with a letter or digit")
 	}
 	op, err := parseOperation(body)
 	if err != nil {
@@ -40,8 +40,9 @@ func (s *Service) changeStake(c *httpserver.Call, body wire.StakeOperation) (htt
 	}
 	planner := s.cfg.Stakes
 	if !planner.CanSend(op, v) {
-		return httpserver.Answer{}, problem.New(problem.WrongState, "only the withdrawal address %s can ask for this, "+
-			"not the funding account %s: get the transaction for its wallet from /v1/stake-preview",
+		return httpserver.Answer{}, problem.New(problem.WrongState, "this request must come from the withdrawal "+
+			"address %s, not from the funding account %s: "+
+			"get the transaction for that address's wallet from /v1/stake-preview",
 			v.Owner(), planner.Account)
 	}
 	plan := &fsmpb.PlanStakeChange{

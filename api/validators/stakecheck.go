@@ -90,9 +90,9 @@ func parseOperation(body wire.StakeOperation) (op *fsmpb.StakeOperation, err err
 		return nil, problem.BadField("kind", "must be top-up, withdrawal, exit or consolidation")
 	case body.AmountGwei < 0 || needsAmount != (body.AmountGwei > 0):
 		return nil, problem.BadField("amountGwei",
-			"%d: a top-up or withdrawal needs a positive amount, other kinds have none", body.AmountGwei)
+			"%d: the amount must be positive for a top-up or withdrawal, and omitted for other kinds", body.AmountGwei)
 	case (body.Kind == wire.StakeOperationKindConsolidation) != (body.Target != ""):
-		return nil, problem.BadField("target", "a consolidation needs it, other kinds have none")
+		return nil, problem.BadField("target", "required for a consolidation, and not allowed for other kinds")
 	}
 	op = &fsmpb.StakeOperation{Kind: stakeKinds[body.Kind], AmountGwei: uint64(body.AmountGwei)}
 	op.Pubkey, err = pubkeyField("pubkey", body.Pubkey)

@@ -13,7 +13,7 @@ import (
 
 var recentlySigned = wire.Reason{
 	Code:   reasonRecentlySigned,
-	Detail: "the remote signer used these keys in this epoch or the one before: wait, or request slashing protection",
+	Detail: "the remote signer used these keys in this epoch or the previous one: wait, or request slashing protection",
 }
 
 // withheldKeystores returns why a request for keystores cannot succeed now, or nil if it can. It

@@ -30,7 +30,7 @@ func (g EpochGrid) RestartNote() string {
 	if !slices.ContainsFunc(g.Rows, hasForgotten) {
 		return ""
 	}
-	return "This node has restarted, and does not know the earlier epochs."
+	return "This node has restarted, and has no data for earlier epochs."
 }
 
 // Condensed returns the grid as it is shown to people: it begins at the first epoch of which

@@ -1809,7 +1809,7 @@ type Allocation struct {
 	// Shared Only in lists: the keys are this pod's share of a shared pool, and the fence is 0.
 	Shared bool `json:"shared,omitempty,omitzero"`
 
-	// Since Of the last change, by the leader's wall clock.
+	// Since Time of the last change, by the leader's wall clock.
 	Since time.Time `json:"since"`
 
 	// SlashingProtection Data for a slashing protection file (EIP-3076). Its low watermark is the later one
@@ -1842,7 +1842,7 @@ type AllocationRequest struct {
 
 	// RemoteSigner The keys stay in the cluster: the pod gets signatures from the remote signer, so
 	// `recipient` and `slashingProtection` must be absent. The first request of a pod
-	// UID decides this for good (`custody-fixed`).
+	// UID decides this permanently (`custody-fixed`).
 	RemoteSigner bool `json:"remoteSigner,omitempty,omitzero"`
 
 	// Shrink With `remoteSigner`: a pod that holds more keys gives back the last ones.
@@ -2091,7 +2091,7 @@ type Builder struct {
 	// AuthData What a proposer signs to authenticate: text, or 0x and hexadecimal digits. If absent, the URL's host name, or the short form of its IPv6 address in brackets.
 	AuthData string `json:"authData,omitempty,omitzero"`
 
-	// MaxExecutionPaymentGwei How much of a payment that is only promised counts toward a bid. 0 if absent, so that a relay that only promises never wins. 9223372036854775807 means no limit.
+	// MaxExecutionPaymentGwei The maximum amount of a promised payment that counts toward a bid. 0 if absent, so that a bid with only a promised payment never wins. 9223372036854775807 means no limit.
 	MaxExecutionPaymentGwei int64 `json:"maxExecutionPaymentGwei,omitempty,omitzero"`
 
 	// Pubkeys The builders whose bids are accepted from this URL; all if absent.
@@ -2153,19 +2153,19 @@ type ChainDuties struct {
 	// PaidElsewhere The last 64 blocks within 24 hours that paid another address than their pool's fee recipient.
 	PaidElsewhere []Proposal `json:"paidElsewhere,omitempty,omitzero"`
 
-	// Pods Likewise; up to 200, the worst first. Without a pod: shared keys, and those that none held for the whole epoch.
+	// Pods Duties of each pod in `epoch`, absent like `pools`; up to 200, the worst first. An entry without a pod has shared keys, or keys that no pod held for the whole epoch.
 	Pods []DutyGroup `json:"pods,omitempty,omitzero"`
 
 	// PoolDays By name. Each hour counts up to 32 pools.
 	PoolDays []PoolDay `json:"poolDays,omitempty,omitzero"`
 
-	// Pools In that epoch; absent if it ended more than four epochs ago.
+	// Pools Duties of each pool in `epoch`; absent if that epoch ended more than four epochs ago.
 	Pools []DutyGroup `json:"pools,omitempty,omitzero"`
 
 	// Since Start of the first epoch that day includes.
 	Since time.Time `json:"since,omitempty,omitzero"`
 
-	// UnreadEpochs Epochs since then that day lacks, because no beacon node served them.
+	// UnreadEpochs Epochs after `since` that are missing from `day`, because no beacon node served them.
 	UnreadEpochs int `json:"unreadEpochs,omitempty,omitzero"`
 
 	// Upcoming In this epoch and the next.
@@ -2267,7 +2267,7 @@ type CloudClusterStatus struct {
 	Reason    WaitReason `json:"reason,omitempty,omitzero"`
 	Reference string     `json:"reference"`
 
-	// Remarks What does not work although nothing waits: permissions that match no resource, labels that cannot be set, quotas without the defaults that they need, kubeconfigs that no longer log in, a namespace that a removal kept.
+	// Remarks Problems that do not block any step: permissions that match no resource, labels that cannot be set, quotas without the defaults that they need, kubeconfigs that no longer log in, a namespace that a removal kept.
 	Remarks   *[]string        `json:"remarks,omitempty"`
 	Resources *[]CloudResource `json:"resources,omitempty"`
 
@@ -2834,7 +2834,7 @@ type DutyGroup struct {
 	Pod         string `json:"pod,omitempty,omitzero"`
 	Pool        string `json:"pool"`
 
-	// Why Why a duty was missed, by what held in its slot. If that is not known, as for keystores, it is unknown for a proposal and absent for attestations. starting: the key had just left its quarantine or changed its pool. chain: the votes of all other validators are missing too. builder: a builder withheld the payload. outage: the cluster had no leader. not-signed is not-asked or refused. late: signed, but not included.
+	// Why Why a duty was missed, judged by the state in its slot. If that is not known, as for keystores, it is unknown for a proposal and absent for attestations. starting: the key had just left its quarantine or changed its pool. chain: the votes of all other validators are missing too. builder: a builder withheld the payload. outage: the cluster had no leader. not-signed is not-asked or refused. late: signed, but not included.
 	Why MissReason `json:"why,omitempty,omitzero"`
 }
 
@@ -2950,7 +2950,7 @@ type Event struct {
 	// ID For Last-Event-ID.
 	ID string `json:"id"`
 
-	// Note What a reader needs of `detail` besides the summary.
+	// Note The parts of `detail` that the summary omits, in readable form.
 	Note   string `json:"note,omitempty,omitzero"`
 	Object string `json:"object"`
 
@@ -2997,7 +2997,7 @@ type ExitPreview struct {
 	SyncDutyEndsAt time.Time `json:"syncDutyEndsAt,omitempty,omitzero"`
 	ValidatorIndex int64     `json:"validatorIndex"`
 
-	// Warnings In a batch, only those that `/v1/key-checks` lacks.
+	// Warnings In a batch, only the warnings that `/v1/key-checks` does not report.
 	Warnings []string `json:"warnings,omitempty,omitzero"`
 
 	// WithdrawableAt Earliest time at which the stake can be withdrawn.
@@ -3168,7 +3168,7 @@ type Heartbeat struct {
 
 // HistoryExport defines model for HistoryExport.
 type HistoryExport struct {
-	// ExportID Of the export that has just retired the keys, before their new place signs. Without it, the history of a retired key reaches to the end of the present epoch.
+	// ExportID ID of the export that has just retired the keys. Send it only before their new signer has signed. Without it, the history of a retired key reaches to the end of the present epoch.
 	ExportID string `json:"exportId,omitempty,omitzero"`
 
 	// Force Export keys whose holders may still sign.
@@ -3194,7 +3194,7 @@ type ImportedHistories struct {
 type ImportedHistory struct {
 	Pubkey string `json:"pubkey"`
 
-	// Reason Why the key was rejected or would be if it were known.
+	// Reason Why the key was rejected or, for an unknown key, why it would be rejected.
 	Reason string `json:"reason,omitempty,omitzero"`
 
 	// Result `unknown`: the cluster does not have the key.
@@ -3344,7 +3344,7 @@ type KeyDuties struct {
 	MissedInRow  int64     `json:"missedInRow"`
 	NextProposal time.Time `json:"nextProposal,omitempty,omitzero"`
 
-	// Why Why a duty was missed, by what held in its slot. If that is not known, as for keystores, it is unknown for a proposal and absent for attestations. starting: the key had just left its quarantine or changed its pool. chain: the votes of all other validators are missing too. builder: a builder withheld the payload. outage: the cluster had no leader. not-signed is not-asked or refused. late: signed, but not included.
+	// Why Why a duty was missed, judged by the state in its slot. If that is not known, as for keystores, it is unknown for a proposal and absent for attestations. starting: the key had just left its quarantine or changed its pool. chain: the votes of all other validators are missing too. builder: a builder withheld the payload. outage: the cluster had no leader. not-signed is not-asked or refused. late: signed, but not included.
 	Why MissReason `json:"why,omitempty,omitzero"`
 }
 
@@ -3727,7 +3727,7 @@ type MemberFigures struct {
 // MemberState defines model for MemberState.
 type MemberState string
 
-// MissReason Why a duty was missed, by what held in its slot. If that is not known, as for keystores, it is unknown for a proposal and absent for attestations. starting: the key had just left its quarantine or changed its pool. chain: the votes of all other validators are missing too. builder: a builder withheld the payload. outage: the cluster had no leader. not-signed is not-asked or refused. late: signed, but not included.
+// MissReason Why a duty was missed, judged by the state in its slot. If that is not known, as for keystores, it is unknown for a proposal and absent for attestations. starting: the key had just left its quarantine or changed its pool. chain: the votes of all other validators are missing too. builder: a builder withheld the payload. outage: the cluster had no leader. not-signed is not-asked or refused. late: signed, but not included.
 type MissReason string
 
 // Money The funding account, in wei. Absent for limited callers, and before the leader has seen the account.
@@ -3887,7 +3887,7 @@ type ObjectHealth struct {
 	// Namespace Of a pod.
 	Namespace string `json:"namespace,omitempty,omitzero"`
 
-	// Pool Of a pod or key. Absent for the pool `default`.
+	// Pool The pool of a pod or key. Absent for the pool `default`.
 	Pool string `json:"pool,omitempty,omitzero"`
 
 	// Shared It is a shared pool, or belongs to one.
@@ -4005,10 +4005,10 @@ type OwnClouds struct {
 	// Email The person's address; absent unless the provider has verified it.
 	Email string `json:"email,omitempty,omitzero"`
 
-	// Incomplete The provider failed to give her groups or her address, so the list can lack clouds. `omittedGroups` is then at least 1.
+	// Incomplete The provider did not return the person's groups or address, so clouds may be missing from the list. `omittedGroups` is then at least 1.
 	Incomplete bool `json:"incomplete,omitempty,omitzero"`
 
-	// OmittedGroups How many of the person's groups did not fit into her session, although clouds name them. See the parameter `cloud` of `/v1/session/oidc`.
+	// OmittedGroups How many of the person's groups did not fit into the session, although clouds name them. See the parameter `cloud` of `/v1/session/oidc`.
 	OmittedGroups int    `json:"omittedGroups,omitempty,omitzero"`
 	Subject       string `json:"subject"`
 }
@@ -4173,13 +4173,13 @@ type Pod struct {
 
 // PodResults What a pod has asked for, and what reached the chain. Blocks, sync duties and votes need a beacon node, and are counted up to two epochs later.
 type PodResults struct {
-	// BlocksAsked Those for which its request was signed or lost the race.
+	// BlocksAsked Blocks for which the pod's request was signed or lost the race.
 	BlocksAsked int64 `json:"blocksAsked,omitempty,omitzero"`
 
 	// BlocksDue Proposals of the keys that it served.
 	BlocksDue int64 `json:"blocksDue,omitempty,omitzero"`
 
-	// BlocksLanded Those of the signed ones that are in the chain.
+	// BlocksLanded Blocks that were signed for the pod and are in the chain.
 	BlocksLanded int64 `json:"blocksLanded,omitempty,omitzero"`
 
 	// BlocksSigned Those that were signed for it.
@@ -4188,7 +4188,7 @@ type PodResults struct {
 	// Faults no-attestations, lost-block, wrong-votes, skips-blocks, skips-keys or skips-sync. While blocksLanded is 0, an empty list does not show that the pod can propose.
 	Faults []string `json:"faults,omitempty,omitzero"`
 
-	// GoesLast It lost a block within an hour, or its last two, so its requests for blocks wait up to 500 ms for a pod with no loss or an earlier one.
+	// GoesLast The pod lost a block within an hour, or lost its last two blocks. Its requests for blocks wait up to 500 ms for a pod that has lost none, or lost one earlier.
 	GoesLast bool `json:"goesLast,omitempty,omitzero"`
 
 	// KeysInUse Keys with which it attested in the last whole epoch. Absent if unknown.
@@ -4209,7 +4209,7 @@ type PodResults struct {
 	// SyncDue Sync committee duties, one for each key and epoch with included messages.
 	SyncDue int64 `json:"syncDue,omitempty,omitzero"`
 
-	// Votes Included attestations that were signed for it, of slots in which the other validators were right.
+	// Votes Included attestations that were signed for the pod. Only slots in which the other validators voted correctly count.
 	Votes int64 `json:"votes,omitempty,omitzero"`
 
 	// WrongHead Those with only a wrong head.
@@ -4251,10 +4251,10 @@ type Pool struct {
 	// Keys Keys by state.
 	Keys map[string]int64 `json:"keys"`
 
-	// KeysInOneGroup Such keys whose working pods are all in one group, if the pool has groups. Only the leader knows.
+	// KeysInOneGroup Keys of a shared pool that have duties and whose working pods are all in one group, if the pool has groups. Only the leader knows.
 	KeysInOneGroup int64 `json:"keysInOneGroup,omitempty,omitzero"`
 
-	// KeysLackingCopies Such keys that are in fewer working pods than `copies`. Only the leader knows.
+	// KeysLackingCopies Keys of a shared pool that have duties and are in fewer working pods than `copies`. Only the leader knows.
 	KeysLackingCopies int64  `json:"keysLackingCopies,omitempty,omitzero"`
 	Name              string `json:"name"`
 
@@ -4265,7 +4265,7 @@ type Pool struct {
 	// UnservedKeys Keys of a shared pool that are in no working pod, without those that are known to have no duties. Only the leader knows.
 	UnservedKeys int64 `json:"unservedKeys,omitempty,omitzero"`
 
-	// Warnings Settings that are valid, but can be mistakes. After `PUT`, also such effects of the change.
+	// Warnings Settings that are valid, but can be mistakes. After `PUT`, also effects of the change that may be unintended.
 	Warnings []string `json:"warnings,omitempty,omitzero"`
 }
 
@@ -4389,10 +4389,10 @@ type PoolSpec struct {
 	// AmountGwei Of each deposit; 32 ETH if absent.
 	AmountGwei int64 `json:"amountGwei,omitempty,omitzero"`
 
-	// BuilderBoostFactor With `builders`: the weight of a bid against the own payload, in percent. 100 if absent.
+	// BuilderBoostFactor With `builders`: the weight of a bid compared with the locally built payload, in percent. 100 if absent.
 	BuilderBoostFactor *int64 `json:"builderBoostFactor,omitempty"`
 
-	// Builders Whom proposers ask for bids from Gloas on; at most 64. `signer-proxy` sets them through the keymanager API. With an empty list, only bids from gossip count. If absent, each validator client uses its own.
+	// Builders The builders that proposers ask for bids from Gloas on; at most 64. `signer-proxy` sets them through the keymanager API. With an empty list, only bids from gossip count. If absent, each validator client uses its own.
 	Builders *[]Builder `json:"builders,omitempty"`
 
 	// Compounding 0x02 credentials instead of 0x01.
@@ -4414,7 +4414,7 @@ type PoolSpec struct {
 	// MinBidGwei With `builders`: lower bids are ignored.
 	MinBidGwei int64 `json:"minBidGwei,omitempty,omitzero"`
 
-	// Namespaces Whose pods may use the pool; `*` is all. The servers' --pods still applies.
+	// Namespaces The namespaces whose pods may use the pool; `*` is all. The servers' --pods still applies.
 	Namespaces []string `json:"namespaces"`
 
 	// PauseOnSlashing Pause the pool when one of its keys is slashed.
@@ -4468,7 +4468,7 @@ type Proposal struct {
 	// OwedTo Only in paidElsewhere: the pool's fee recipient.
 	OwedTo string `json:"owedTo,omitempty,omitzero"`
 
-	// PaidBy Only in paidElsewhere, before Gloas: the builder that sent them there.
+	// PaidBy Only in paidElsewhere, before Gloas: the builder that paid the fees to the other address.
 	PaidBy string `json:"paidBy,omitempty,omitzero"`
 
 	// PaidTo Only in paidElsewhere: who got the fees.
@@ -4481,7 +4481,7 @@ type Proposal struct {
 	Refusal string `json:"refusal,omitempty,omitzero"`
 	Slot    int64  `json:"slot"`
 
-	// Why Why a duty was missed, by what held in its slot. If that is not known, as for keystores, it is unknown for a proposal and absent for attestations. starting: the key had just left its quarantine or changed its pool. chain: the votes of all other validators are missing too. builder: a builder withheld the payload. outage: the cluster had no leader. not-signed is not-asked or refused. late: signed, but not included.
+	// Why Why a duty was missed, judged by the state in its slot. If that is not known, as for keystores, it is unknown for a proposal and absent for attestations. starting: the key had just left its quarantine or changed its pool. chain: the votes of all other validators are missing too. builder: a builder withheld the payload. outage: the cluster had no leader. not-signed is not-asked or refused. late: signed, but not included.
 	Why MissReason `json:"why,omitempty,omitzero"`
 }
 
@@ -4499,7 +4499,7 @@ type QuarantineFigures struct {
 	EndsAt time.Time `json:"endsAt,omitempty,omitzero"`
 	Keys   int       `json:"keys"`
 
-	// Unconfirmed Those of them that wait for an operator's confirmation.
+	// Unconfirmed Quarantined keys that wait for an operator's confirmation.
 	Unconfirmed int `json:"unconfirmed,omitempty,omitzero"`
 }
 
@@ -4613,7 +4613,7 @@ type Restore struct {
 	// CanHoldDeposits Whether the restore is open, and the feature level allows `holdDeposits`.
 	CanHoldDeposits bool `json:"canHoldDeposits,omitempty,omitzero"`
 
-	// ConfirmedAdoptedKeys Those of them that are confirmed and only wait.
+	// ConfirmedAdoptedKeys Adopted keys that are confirmed, and only wait for their quarantine to end.
 	ConfirmedAdoptedKeys int       `json:"confirmedAdoptedKeys,omitempty,omitzero"`
 	ConfirmedAt          time.Time `json:"confirmedAt,omitempty,omitzero"`
 	ConfirmedBy          string    `json:"confirmedBy,omitempty,omitzero"`
@@ -4916,7 +4916,7 @@ type Sealed struct {
 
 // SealedKeys defines model for SealedKeys.
 type SealedKeys struct {
-	// Pool Of the keys. If it is absent, new keys go to `default`, and from feature level 10 retired ones return to their former pool.
+	// Pool The pool for the keys. If it is absent, new keys go to `default`, and from feature level 10 retired ones return to their former pool.
 	Pool string `json:"pool,omitempty,omitzero"`
 
 	// Recipient HPKE public key (RFC 9180) for which secrets are encrypted.
@@ -5028,14 +5028,14 @@ type SignedByKey struct {
 type SignedExit struct {
 	Epoch int64 `json:"epoch"`
 
-	// Obstacle Of an exit that was only signed: why the beacon chain would not accept it now.
+	// Obstacle For an exit that was only signed: why the beacon chain would not accept it now.
 	Obstacle       string `json:"obstacle,omitempty,omitzero"`
 	Pubkey         string `json:"pubkey"`
 	Signature      string `json:"signature"`
 	Submitted      bool   `json:"submitted"`
 	ValidatorIndex int64  `json:"validatorIndex"`
 
-	// Warning Of a submitted exit: why no beacon node has accepted it yet. The cluster keeps sending it.
+	// Warning For a submitted exit: why no beacon node has accepted it yet. The cluster keeps sending it.
 	Warning string `json:"warning,omitempty,omitzero"`
 }
 
@@ -5186,7 +5186,7 @@ type StakePreview struct {
 	// RequestFeeWei The contract's present fee for a request. The transaction offers more. Absent for a top-up.
 	RequestFeeWei int64 `json:"requestFeeWei,omitempty,omitzero"`
 
-	// Status Of the validator, if the beacon chain was asked and knows it.
+	// Status The validator's status, if the beacon chain was asked and knows the validator.
 	Status string `json:"status,omitempty,omitzero"`
 
 	// Transaction Parameter of eth_sendTransaction. Numbers are hexadecimal.
@@ -5208,7 +5208,7 @@ type StoppedKey struct {
 	// Fence Fencing token of the key.
 	Fence int64 `json:"fence"`
 
-	// Named The operator chose this very key, and not all adopted keys. Only then does an adopted key skip the check
+	// Named The operator named this key, instead of selecting all adopted keys. Only then does an adopted key skip the check
 	// for activity before genesis, as an imported one does: the others can belong to teams that share the mnemonic.
 	Named bool `json:"named,omitempty,omitzero"`
 
@@ -5239,10 +5239,10 @@ type SuspensionResult struct {
 	// DeletedAccounts How many service accounts this request has deleted.
 	DeletedAccounts int `json:"deletedAccounts"`
 
-	// Downloads The filters for `/v1/audit` that show which secrets she has asked for.
+	// Downloads The filters for `/v1/audit` that show which secrets the person has requested.
 	Downloads []PersonDownloads `json:"downloads,omitempty,omitzero"`
 
-	// Gaps Ways in which the person may still get in, each with its remedy.
+	// Gaps Ways in which the person may still have access, each with its remedy.
 	Gaps []string `json:"gaps,omitempty,omitzero"`
 
 	// Pending The Kubernetes clusters in which a token of a suspended person may still work. The leader keeps trying.
@@ -5255,7 +5255,7 @@ type SuspensionResult struct {
 	Subjects   []string   `json:"subjects,omitempty,omitzero"`
 	Suspension Suspension `json:"suspension"`
 
-	// Tokens The access tokens that have her name, or that she or such a token has created. They stay valid.
+	// Tokens The access tokens that have the person's name, or were created by the person or by such a token. They stay valid.
 	Tokens []PersonToken `json:"tokens,omitempty,omitzero"`
 }
 

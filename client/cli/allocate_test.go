@@ -255,7 +255,7 @@ func TestAllocateWarnsOfDepositsWhileImportedKeysWait(t *testing.T) {
 	cluster, dir, _ := importSetup(t, 1)
 	cluster.PendingFor = 1
 	sh := at(cluster)
-	const warning = "warning: new keys are paid for while imported"
+	const warning = "warning: the cluster is paying for new keys, although imported"
 	require.NotContains(t, sh.run(t, allocateArgs(t.TempDir(), "a", "1", "teku")...).err, warning)
 	got := sh.run(t, "keys", "import", dir.path)
 	require.Zero(t, got.code, got.err)

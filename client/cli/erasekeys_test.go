@@ -93,7 +93,7 @@ func TestEraseWaitsForAnExit(t *testing.T) {
 	sh.prints(t, "keys exit --yes "+key)
 	got := sh.run(t, "keys", "erase", "--yes", "--keystores-opened", key)
 	require.Equal(t, ExitFailure, got.code, got.err)
-	require.Contains(t, got.err, "is awaited")
+	require.Contains(t, got.err, "is not on the chain yet")
 }
 
 func TestEraseSurvivesALostAnswer(t *testing.T) {

@@ -6,8 +6,8 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"account-settled":    "the next nonce of funding account {account} on chain {chain} is already known",
 	"account-stopped":    "deposits from funding account {account} on chain {chain} are stopped: {reason}",
 	"account-unknown":    "funding account {account} on chain {chain} is unknown",
-	"account-unsettled": "deposits that funding account {account} on chain {chain} " +
-		"made after the restored backup are not known yet",
+	"account-unsettled": "the cluster has not yet found out which deposits funding account {account} on chain " +
+		"{chain} made after the restored backup",
 	"address-invalid":     "invalid address of {bytes} bytes",
 	"advance-invalid":     "cannot skip nonces from {from} to {to}",
 	"advance-outdated":    "cannot skip nonces from {from}: the next nonce is {next}",
@@ -17,20 +17,21 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"amount-too-long":     "invalid amount of {digits} digits",
 	"attestation-below-watermark": "another validator may have signed with key {key} until epoch {low-target}: " +
 		"an attestation needs a later target and a source of at least {low-source}, " +
-		"this one has source {source} and target {target}",
-	"attestation-epochs-invalid": "attestation of key {key} with source epoch {source} after target epoch {target}",
-	"attestation-slot-differs":   "attestation of slot {slot} with target epoch {target}: the slot is in another epoch",
+		"but this one has source {source} and target {target}",
+	"attestation-epochs-invalid": "invalid attestation of key {key}: " +
+		"source epoch {source} is after target epoch {target}",
+	"attestation-slot-differs": "invalid attestation: slot {slot} is not in its target epoch {target}",
 	"attestation-source-assumed": "another validator may have signed with key {key} and source epoch {assumed}, " +
-		"so an attestation needs a source of at least {assumed}, and this one has {source}: " +
-		"check that the pod's beacon node is synced. If the chain justifies no epochs, " +
-		"keysteward status says what to do, once the servers have a beacon node (--beacon-api)",
+		"so an attestation needs a source of at least {assumed}, but this one has {source}: " +
+		"check that the pod's beacon node is synced. If the chain is not justifying epochs, see keysteward status, " +
+		"which needs --beacon-api on the servers to detect that",
 	"attestation-source-low": "key {key} signed an attestation with source epoch {last}: " +
 		"one with source epoch {source} could surround it or be surrounded",
 	"attestation-target-used": "key {key} signed an attestation with target epoch {last}: " +
 		"another one with target epoch {target} could be slashed",
-	"backup-checksum-differs": "the uploaded backup has another SHA-256 checksum",
+	"backup-checksum-differs": "the SHA-256 checksum of the uploaded backup does not match",
 	"backup-cluster-missing":  "a restore needs the backup's cluster ID",
-	"backup-differs":          "the backup is from another cluster or another Raft index than specified",
+	"backup-differs":          "the backup's cluster ID or Raft index differs from the one specified",
 	"backup-level-high": "the backup has feature level {backup}, the cluster has {level}: " +
 		"upgrade all members (a new cluster reaches it within seconds)",
 	"backup-part-invalid":  "part of a backup with {bytes} bytes: expected 1 to {most}",
@@ -38,8 +39,8 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"backup-too-large":     "the backup is too large: expected at most {most-bytes} bytes in {most-parts} parts",
 	"backup-unreadable":    "the backup is unreadable",
 	"backup-upload-lost":   "no backup is being uploaded for restore {restore}: start again with part 0",
-	"block-below-watermark": "another validator may have signed with key {key} until slot {low}: " +
-		"no block is signed for slot {slot}",
+	"block-below-watermark": "another validator may have signed with key {key} until slot {low}, " +
+		"so the block for slot {slot} is refused",
 	"block-slot-used": "key {key} signed a block at slot {last}: " +
 		"another one at slot {slot} could be slashed",
 	"certificate-code-invalid": "a certificate that cannot continue needs the code {code}",
@@ -59,14 +60,11 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"ciphertext-invalid":             "invalid encrypted key of {bytes} bytes",
 	"ciphertext-version-not-current": "data encrypted with data key version {version}: expected {current}",
 	"ciphertext-version-outdated":    "data encrypted with data key version {version}: expected {oldest} to {current}",
-	"chain-disproved": "nothing was confirmed: " +
-		"key {key} has source epoch {source} in its history, " +
-		"but the beacon nodes' chain has justified only epoch {justified}. " +
-		"Either its signer followed another chain, " +
-		"or a version before 0.9.0 or another cluster assumed that source. " +
-		"Such a key must wait until the chain justifies it. " +
-		"Name only the other keys, if their signers followed this chain: " +
-		"keysteward keys show gives those an assumed source",
+	"chain-disproved": "nothing was confirmed: key {key} has source epoch {source} in its history, but the beacon " +
+		"nodes' chain has justified only epoch {justified}. Either its signer followed another chain, or the " +
+		"source was assumed by another cluster or by a version before 0.9.0. This key must wait until the chain " +
+		"justifies that epoch. If the signers of the other keys followed this chain, " +
+		"repeat the command with only those keys: keysteward keys show lists an assumed source for them",
 	"chain-head-early": "the former signer of key {key} may have voted until epoch {epoch}, " +
 		"but the beacon nodes' head is in epoch {head}: nothing was confirmed; " +
 		"repeat the command once the chain has a block in epoch {epoch} or later",
@@ -76,17 +74,15 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"cloud-action-not-possible": "cannot {action} {object}, which is {state}: it must be {states}",
 	"cloud-action-unknown":      "unknown action {action} of a logical cloud",
 	"cloud-field-fixed":         "{object} is {state}: to change its namespace or key algorithm, " + TerminateFirst,
-	"cloud-full": "logical cloud {project}/{cloud} " +
-		"already has {most} objects of this kind, the maximum",
-	"cloud-incomplete": "{object} needs a namespace and a user",
-	"cloud-key-exists": "{object} already has its key of generation {generation}",
+	"cloud-full":                "logical cloud {project}/{cloud} has reached the limit of {most} objects of this kind",
+	"cloud-incomplete":          "{object} needs a namespace and a user",
+	"cloud-key-exists":          "{object} already has its key of generation {generation}",
 	"cloud-key-incomplete": "a cloud's key needs a ciphertext, a public key and a request, " +
 		"of 1 to {most} bytes each",
 	"cloud-key-name-invalid": "a cloud's key needs a common name of 1 to {most} bytes",
 	"cloud-key-outdated": "key of generation {generation} for {object}, " +
 		"which is {state} in generation {current}",
-	"cloud-level-0": "logical cloud {project}/{cloud} " +
-		"has level 0 and thus no {what}: use a cloud of level 1",
+	"cloud-level-0":     "logical cloud {project}/{cloud} has level 0, so it has no {what}: use a cloud of level 1",
 	"cloud-level-fixed": "the level of {object} cannot be changed: delete it and create it again",
 	"cloud-live": "{object} is {state}: to change more than its metadata, upgrade all members, or " +
 		TerminateFirst,
@@ -98,16 +94,16 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"cloud-without-permission": "logical cloud {project}/{cloud} " +
 		"needs a user permission on its primary namespace {namespace}",
 	"cloud-without-reference": "logical cloud {project}/{cloud} needs a cluster reference",
-	"cluster-differs": "{object} is another Kubernetes cluster than the one that its logical clouds were applied to: " +
+	"cluster-differs": "{object} is not the Kubernetes cluster that its logical clouds were applied to: " +
 		"its UID is {given}, expected {uid}",
 	"cluster-has-work": "logical cloud {project}/{cloud} has pending changes in {object}: see keysteward clouds status",
 	"cluster-unknown":  "Kubernetes cluster {provider}/{cluster} does not exist",
 	"command-empty":    "the command is empty",
 	"command-too-long": "command of {bytes} bytes: expected at most {most}",
-	"custody-was-remote": "pod {pod} with UID {uid} has used the remote signer, " +
-		"and never gets keystores: start a new pod, or use another --pod-uid",
+	"custody-was-remote": "pod {pod} with UID {uid} has used the remote signer, so it cannot get keystores: " +
+		"start a new pod, or use another --pod-uid",
 	"custody-differs": "pod {pod} already has keys of the other kind (remote signer: {remote}): " +
-		"one pod uses either keystores or the remote signer",
+		"a pod cannot use both keystores and the remote signer",
 	"data-key-in-use": "data key version {version} is still in use",
 	"deposit-data-invalid": "invalid deposit for key {key}: withdrawal credentials of {credentials-bytes} bytes, " +
 		"signature of {signature-bytes} bytes",
@@ -118,8 +114,8 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"erasure-after-undone-import": "key {key} counts as exported only because a restore has undone its import, " +
 		"so the keystore of that export may be gone: import the key, and export it again",
 	"erasure-count-invalid": "cannot erase {keys} keys: expected 1 to {most}",
-	"erasure-during-exit": "the exit of key {key} is awaited, and the cluster may have to send it again: " +
-		"wait until the chain shows it",
+	"erasure-during-exit": "the exit of key {key} is not on the chain yet, " +
+		"and the cluster may have to send it again: wait until the chain shows it",
 	"erasure-of-derived": "key {key} is derived from the seed, so it has no secret of its own to erase: " +
 		"only imported keys have one",
 	"erasure-of-staked": "key {key} is not exported, and is not retired with its stake withdrawn, " +
@@ -137,8 +133,8 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"identity-behind-rsync": "{object} cannot have both identities and the cluster {provider}/{cluster}, " +
 		"because rsync cannot request tokens: " +
 		"register the cluster directly, or give it a cloud without identities",
-	"identity-excludes-tokens": "user {user} of {object} has an identity, and so gets no access token: " +
-		"that person runs keysteward login --sso",
+	"identity-excludes-tokens": "user {user} of {object} has an identity, so it cannot get an access token: " +
+		"the person must sign in with keysteward login --sso",
 	"identity-invalid": "the identity of {user} in {object} needs a user of that name, " +
 		"and one of email, subject and group",
 	"imported-history-invalid": "invalid slashing protection history of key {key}",
@@ -146,12 +142,12 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 		"encrypted secret of {secret-bytes} bytes",
 	"index-key-differs":   "seed index {index} has key {key}, not {given}",
 	"index-outdated":      "the next seed index is {next}, not {from}",
-	"key-allocated":       "key {key} is allocated to pod {pod}: it is not in quarantine because of its import",
+	"key-allocated":       "key {key} is allocated to pod {pod}, so it has no import quarantine to end",
 	"key-count-invalid":   "cannot allocate {keys} keys: expected 1 to {most}",
 	"key-deposit-pending": "key {key} has a pending deposit, which cannot be stopped",
 	"key-erased":          "the secret of key {key} was erased: only the holder of its keystore can sign with it",
-	"key-exported": "key {key} was already exported ({export}): repeat that export with its folder, " +
-		"or use --again if its copy is destroyed",
+	"key-exported": "key {key} was already exported ({export}): " +
+		"repeat that export with the same folder, or use --again if the exported copy was destroyed",
 	"key-fence-outdated": "key {key} has fence {current}, not {fence}",
 	"key-held":           "key {key} is held by pod {pod}, which may be signing with it",
 	"key-in-quarantine":  "key {key} is in quarantine: its last holder may still sign with it",
@@ -184,14 +180,14 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"namespace-in-use": "another project uses namespace {namespace} " +
 		"of Kubernetes cluster {provider}/{cluster}",
 	"suspension-invalid": "a suspension needs either an email or a subject, of at most {max} bytes",
-	"suspensions-too-many": "{max} people are suspended, which is the limit: " +
-		"resume those whose accounts the provider has deleted",
+	"suspensions-too-many": "the limit of {max} suspended people is reached: " +
+		"resume people whose accounts were deleted at the identity provider",
 	"network-differs": "the data belongs to " +
 		"the chain with genesis validators root {recorded}, not {given}",
-	"network-has-history": "cannot set another genesis: keys that may have had a signer outside the cluster " +
-		"({keys} in all, such as {key}) were asked to sign here, so their signing histories have the wrong " +
-		"network's epochs, and they could be slashed; stop the pods and this cluster, and move the keys " +
-		"into a new cluster from their former signer",
+	"network-has-history": "cannot change the genesis: the cluster was asked to sign with keys that may have had a " +
+		"signer outside it ({keys} in all, such as {key}). " +
+		"Their signing histories have epochs of the wrong network, so they could be slashed. " +
+		"Stop the pods and this cluster, and move the keys from their former signer into a new cluster",
 	"network-invalid": "a network needs a chain ID " +
 		"or a genesis validators root of 32 bytes; this root has {bytes}",
 	"nonce-invalid":             "invalid nonce {nonce}",
@@ -207,7 +203,7 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"object-unknown":            "{object} does not exist",
 	"observation-count-invalid": "{observations} observations: expected 1 to {most}",
 	"observation-kind-unknown":  "unknown observation {kind}",
-	"only-requested":            "pod {pod} has no keys yet, only a request: fence 0 withdraws it, not {fence}",
+	"only-requested":            "pod {pod} has only a pending request: withdraw it with fence 0, not {fence}",
 	"operation-unnamed":         "an operation needs a name",
 	"parent-unknown":            "{kind} {name} does not exist",
 	"pod-invalid":               "a pod needs a namespace, a name and a UID of 1 to {most} bytes without slashes",
@@ -219,12 +215,11 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 		"delete them before you connect it to rsync",
 	"pubkey-invalid":            "public key {position} has {bytes} bytes",
 	"quarantine-reason-missing": "a quarantine of the keys of pod {pod} needs a reason",
-	"references-in-use": "logical cloud {project}/{cloud} is {state}: " +
-		"its cluster references cannot change before it is Terminated; " +
-		"a termination deletes its namespace with all volumes, unless it has --keep-namespace",
+	"references-in-use": "logical cloud {project}/{cloud} is {state}: its cluster references cannot change until it " +
+		"is Terminated; terminating it deletes its namespace with all volumes, unless you use --keep-namespace",
 	"replaced-too-often": "the deposit transaction for key {key} was already replaced {times} times",
-	"replacement-fee-low": "the replacement transaction for key {key} " +
-		"needs a higher fee than a cap of {cap} and a tip of {tip} wei per gas",
+	"replacement-fee-low": "the replacement transaction for key {key} must pay more than the current fee cap of " +
+		"{cap} and tip of {tip} wei per gas",
 	"replacement-invalid":       "invalid replacement transaction for key {key}: {bytes} bytes, hash {hash}",
 	"replacement-nonce-differs": "the deposit for key {key} has nonce {expected}, its replacement has {nonce}",
 	"restore-discards-changes": "cluster {cluster} has keys, deposits or clouds: " +
@@ -239,21 +234,20 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 		"and the backup is from cluster {backup}",
 	"restore-unconfirmed": "restore {restore} is not confirmed: see keysteward restore status",
 	"resume-outdated": "funding account {account} has transactions that you have not confirmed: " +
-		"it stopped for nonces below {stopped}, you confirmed those below {confirmed}: {reason}",
+		"deposits stopped because of nonces below {stopped}, but you confirmed only those below {confirmed}: {reason}",
 	"retire-reason-invalid": "invalid reason to retire a key: {reason}",
 	"revision-invalid":      "revision {revision} cannot have been applied: the newest is {wanted}",
 	"search-finished":       "the search for deposits is finished",
 	"search-incomplete":     "a search for deposits needs a chain ID, a genesis hash and a contract",
 	"search-outdated":       "the search for deposits continues at seed index {next}, not {from}",
 	"search-range-invalid":  "cannot record a search from seed index {from} to {next}",
-	"seed-differs":          "the cluster has another seed, with fingerprint {fingerprint}",
+	"seed-differs":          "the cluster already has a different seed, with fingerprint {fingerprint}",
 	"seed-exhausted":        "no seed indexes are left for another restore: the next one is {next}",
 	"seed-invalid":          "the seed or its fingerprint is empty",
 	"seed-missing":          "the cluster has no seed: set it with keysteward init",
 	"session-ended":         "leadership session {session} has ended: the current one is {current}",
-	"key-runs-elsewhere": "key {key} signed outside the cluster, " +
-		"or its keystore is still elsewhere (keysteward keys show says which): " +
-		"stop the other validator client permanently, then repeat with --confirm-stopped",
+	"key-runs-elsewhere": "key {key} signed outside the cluster, or its keystore is still elsewhere (see keysteward " +
+		"keys show): stop the other validator client permanently, then repeat with --confirm-stopped",
 	"pause-invalid":        "{targets} targets: expected 1 to {max}, and a reason for a pause",
 	"pause-target-unknown": "{target} does not exist or has no keys: nothing was paused",
 	"signing-paused":       "key {key} is paused (pause of {target}): keysteward status shows why",
@@ -261,11 +255,11 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"signer-has-keystore":   "pod {pod} has the keystore of key {key}: the remote signer does not sign for it",
 	"signer-not-holder":     "pod {pod} (UID {uid}) does not hold key {key}",
 	"signing-clock-invalid": "invalid present slot {slot} or epoch length {slots-per-epoch}",
-	"signing-clocks-differ": "message for slot {slot}, " +
-		"but it is slot {present} by the leader's clock: correct the clocks",
+	"signing-clocks-differ": "the message is for slot {slot}, but the leader's clock is at slot {present}: " +
+		"correct the clocks",
 	"signing-history-raised": "another validator may have signed with key {key}: signing starts after epoch {epoch}",
 	"signing-history-unknown": "another validator may have signed with key {key}: " +
-		"blocks are signed only after its first attestation was refused and that epoch has ended",
+		"its blocks are refused until its first attestation has been refused and that epoch has ended",
 	"signing-request-invalid": "invalid signing request: signing root of {root-bytes} bytes, slot {slot}",
 	"spare-keys-invalid":      "cannot keep {keys} spare keys: expected at most {most}",
 	"stake-change-differs":    "the ID {id} belongs to another stake change: choose a new one",
@@ -274,17 +268,18 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"stake-change-outdated":   "stake change {id} is in state {state}",
 	"stop-invalid":            "stopping deposits needs a reason and a nonce below 2^63",
 	"stop-known": "third-party transactions below nonce {known} are already known, " +
-		"this reports those below {nonce}",
-	"token-exists":             "token {token} already exists: {name}, role {role}",
-	"token-expiry-invalid":     "a token cannot expire before 1970",
-	"token-hash-invalid":       "a token's SHA-256 has {expected} bytes, not {bytes}",
-	"token-limit-invalid":      "invalid or duplicate namespace or project {limit}",
-	"token-limits-too-many":    "a token for {limits} namespaces or projects: expected at most {most}",
-	"token-name-invalid":       "a token needs a name of 1 to {most} bytes",
-	"token-role-invalid":       "invalid role {role}: must be one of {roles}",
-	"token-suspended":          "token {token} already exists and is suspended by a restore: confirm or revoke it",
-	"token-unknown":            "token {token} does not exist",
-	"too-many-tokens":          "the cluster has {most} tokens, the maximum: revoke those that are no longer needed",
+		"and this report covers only those below {nonce}",
+	"token-exists":          "token {token} already exists: {name}, role {role}",
+	"token-expiry-invalid":  "a token cannot expire before 1970",
+	"token-hash-invalid":    "a token's SHA-256 has {expected} bytes, not {bytes}",
+	"token-limit-invalid":   "invalid or duplicate namespace or project {limit}",
+	"token-limits-too-many": "a token for {limits} namespaces or projects: expected at most {most}",
+	"token-name-invalid":    "a token needs a name of 1 to {most} bytes",
+	"token-role-invalid":    "invalid role {role}: must be one of {roles}",
+	"token-suspended":       "token {token} already exists and is suspended by a restore: confirm or revoke it",
+	"token-unknown":         "token {token} does not exist",
+	"too-many-tokens": "the cluster has reached the limit of {most} tokens: " +
+		"revoke those that are no longer needed",
 	"uid-holds-nothing":        "pod {pod} with UID {uid} holds no keys",
 	"uid-invalid":              "invalid UID of {bytes} bytes",
 	"uid-taken":                "pod {pod} already uses the remote signer with UID {uid}: give each pod its own UID",
@@ -292,24 +287,23 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"validator-status-invalid": "invalid validator status of {bytes} bytes",
 
 	// Exits and keystores
-	"exit-limit": "pool {pool} has had {counted} exits in 24 hours, and {asked} more would exceed " +
-		"the servers' --max-exits-per-day of {most}: ask for fewer, wait, or raise that limit",
+	"exit-limit": "pool {pool} has had {counted} exits in 24 hours, and {asked} more would exceed the servers' " +
+		"--max-exits-per-day of {most}: exit fewer keys, wait, or raise that limit",
 	"exits-invalid": "{exits} exits: expected 1 to {most}",
-	"key-moved": "key {key} was moved to pool {pool} after the restored backup was made: " +
-		"stop and release the pod, whose next UID gets another key",
+	"key-moved": "key {key} was moved to pool {pool} after the restored backup was made: stop and release the pod; " +
+		"its replacement gets another key",
 	"keystores-elsewhere": "key {key} runs elsewhere, so no pod gets its keystore: " +
 		"stop the other validator client, then run keysteward resume --confirm-stopped with this key",
 	"keystores-paused": "no pod gets a keystore while signing is paused for {target}: " +
 		"keysteward status shows why, and how to resume",
-	"keystore-waits": "key {key} ran elsewhere, or may have before a restore, " +
-		"so its keystore is withheld for the servers' --rest-after-proof: wait",
+	"keystore-waits": "key {key} ran elsewhere, or may have done so before a restore: " +
+		"wait until the servers' --rest-after-proof has passed to get its keystore",
 	"keystore-not-held":    "pod {pod} no longer holds key {key}: repeat the request",
-	"keystore-with-signer": "key {key} is with the remote signer",
-	"export-blocked": "key {key} may still run where it was before a restore " +
-		"or its retirement (keysteward keys show says where): stop its other validator client, " +
-		"then run keysteward resume --confirm-stopped with this key",
+	"keystore-with-signer": "key {key} is in use by the remote signer",
+	"export-blocked": "key {key} may still run where it ran before a restore or its retirement (see keysteward keys " +
+		"show): stop its other validator client, then run keysteward resume --confirm-stopped with this key",
 	"export-waits": "another validator may have signed with key {key} within the servers' --rest-after-proof: " +
-		"keysteward keys show says when that wait ends",
+		"keysteward keys show prints when the wait ends",
 	"move-allows-keystores": "key {key} is in pool {from}, " +
 		"which has spec.keystores false, and pool {to} allows keystores: " +
 		"an admin of the whole cluster must change one of the pools first",
@@ -318,41 +312,40 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 		"or have an admin of the whole cluster change the pool",
 
 	// Pools
-	"former-pool-deleted": "key {key} was in pool {pool}, which is deleted: " +
-		"name its new pool with --pool, or apply that pool again; " +
-		"--pool default needs a command line of 0.8.0 or later",
+	"former-pool-deleted": "key {key} was in pool {pool}, which was deleted: name its new pool with --pool, " +
+		"or apply the deleted pool again; --pool default needs keysteward 0.8.0 or later",
 	"imported-pays-other": "a deposit for key {key} with the withdrawal credentials {credentials} " +
 		"would not pay the owner of its pool {pool}: " +
 		"use the pool's credentials, or move the key with keysteward keys move",
 	"offered-to-other": "key {key} is offered with the withdrawal credentials {credentials}, " +
 		"which are not those of pool {pool}, so its deposit would pay another owner: " +
 		"generate new keys with keysteward keys generate",
-	"too-many-pool-terms": "pool {pool} has used " +
-		"{most} combinations of withdrawal credentials and amount, the maximum: use one of them",
-	"credentials-differ": "key {key} is recorded with the withdrawal credentials {recorded}, " +
-		"not {asked}: use another key for these",
-	"deposit-terms-differ": "the deposit for key {key} has other credentials, " +
-		"or another amount, than the key is recorded with",
+	"too-many-pool-terms": "pool {pool} has reached the limit of {most} combinations of withdrawal credentials and " +
+		"amount: use an existing one",
+	"credentials-differ": "key {key} is recorded with the withdrawal credentials {recorded}, not {asked}: " +
+		"use another key for these credentials",
+	"deposit-terms-differ": "the withdrawal credentials or the amount of the deposit " +
+		"for key {key} differ from those recorded for the key",
 	"owner-disputed": "a restore disputes the withdrawal address of pool {pool}: " +
 		"see keysteward restore status, and apply the pool",
 	"key-not-offered": "key {key} is neither offered nor an imported key without a deposit: " +
 		"create one with keysteward keys generate",
 	"key-offered": "key {key} is offered: its secret stays in the cluster, and nothing is paid for it, " +
 		"until its first deposit is final",
-	"key-requested": "pod {pod} has a pending request that concerns key {key}: " +
-		"wait for it, or withdraw it with keysteward release",
+	"key-requested": "pod {pod} has a pending request that involves key {key}: " +
+		"wait until the request completes, or withdraw it with keysteward release",
 	"key-shared": "the pods of a shared pool sign with key {key}: " +
 		"move it to a pool that is not shared first, or use force",
 	// Released proxies recognize this refusal by its first two words.
-	"lost-race": "lost race: another pod of the pool has had a different message signed for this duty of key {key}",
+	"lost-race": "lost race: the cluster has already signed a different message for this duty of key {key}, " +
+		"for another pod of the pool",
 	"offer-differs": "batch {batch} exists with {count} keys of {gwei} gwei: " +
 		"repeat it with these values, or name another batch",
 	"offer-invalid": "invalid batch {batch}",
-	"offers-unknown": "deposit data may exist that this cluster does not know, " +
-		"because a backup was restored or the seed was used before: " +
-		"name all files that were handed out with keysteward keys generate --earlier, " +
-		"or confirm that there are none with --no-earlier-files",
-	"pool-differs": "pod {pod} uses pool {pool}, and all its keys must be of one pool: " +
+	"offers-unknown": "deposit data may exist that this cluster does not know, because a backup was restored or the " +
+		"seed was used before: register all files that you have distributed with keysteward keys generate " +
+		"--earlier, or confirm that there are none with --no-earlier-files",
+	"pool-differs": "pod {pod} uses pool {pool}, and a pod's keys must all come from one pool: " +
 		"name that pool, or release the pod first",
 	"pool-in-use": "pool {pool} still has {keys} keys and {pods} pods: " +
 		"stop the pods, and move or retire the keys first",
@@ -364,10 +357,11 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"pool-pod-name-taken": "pod {pod} is still in pool {pool} with UID {uid}: stop it, or use another name",
 	"pool-shared":         "pool {pool} is shared and allocates no keys: join it with keysteward signer-proxy --pool",
 	"pool-unknown":        "pool {pool} does not exist: create it with keysteward apply, or see keysteward pools list",
-	"too-many-pool-pods":  "pool {pool} has {most} pods, the maximum",
-	"too-many-pools":      "the cluster has had {most} pools, the maximum: use the name of a deleted one",
-	"too-many-terms": "the cluster has recorded {most} combinations " +
-		"of withdrawal credentials and amount, the maximum: use one of them",
+	"too-many-pool-pods":  "pool {pool} has reached the limit of {most} pods",
+	"too-many-pools": "the cluster has reached the limit of {most} pools, including deleted ones: " +
+		"reuse the name of a deleted pool",
+	"too-many-terms": "the cluster has reached the limit of {most} combinations of withdrawal credentials and " +
+		"amount: use an existing one",
 }
 
 // TerminateFirst is the advice to terminate a logical cloud. Every message with that advice uses

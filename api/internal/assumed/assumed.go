@@ -26,9 +26,8 @@ const graceEpochs = 2
 const Command = "keysteward keys history confirm-chain"
 
 // Advice is the warning that must be shown before [Command].
-const Advice = "Find out which chain the former signers followed, " +
-	"which includes this cluster before a restore. " +
-	"Confirm only if they followed the same chain as the servers' beacon nodes: " +
+const Advice = "Find out which chain the former signers followed. After a restore, this cluster counts as a former " +
+	"signer too. Confirm only if they followed the same chain as the servers' beacon nodes: " +
 	"a key that has voted on another chain can be slashed."
 
 // Waits reports whether a pod cannot attest with a key, because the justified epoch at the servers'
@@ -44,8 +43,8 @@ func Waits(view *fsm.View, h *fsmpb.SigningHistory, chain beacon.Finality) bool 
 // Cause explains the wait.
 func Cause(assumed, justified uint64) string {
 	return fmt.Sprintf("A former signer may have voted with source epoch %d, "+
-		"but the chain has justified only epoch %d. Attestations are refused until it justifies "+
-		"again, which it cannot do while a third of its stake is missing.", assumed, justified)
+		"but the chain has justified only epoch %d. Attestations are refused until the chain justifies epochs again, "+
+		"which is impossible while a third of its stake is offline.", assumed, justified)
 }
 
 // Pool describes the waiting keys of one pool.
@@ -84,16 +83,16 @@ func (p *Pool) Text() string {
 	keys := format.Plural(len(p.Histories), "key")
 	text := keys + " of pool " + p.Name + " cannot attest. " + Cause(p.assumed, p.justified)
 	if p.recorded > p.justified {
-		text += fmt.Sprintf(" A beacon node of the servers has called epoch %d justified, "+
-			"which speaks against confirming: a signer that followed it has voted on another chain.", p.recorded)
+		text += fmt.Sprintf(" One of the servers' beacon nodes has reported epoch %d as justified. That is a reason "+
+			"not to confirm: a signer that followed that beacon node has voted on another chain.", p.recorded)
 	}
 	return text
 }
 
 // Advice returns the warning that must be shown before [Pool.Command].
 func (p *Pool) Advice() string {
-	return Advice + " The command covers every key of pool " + p.Name + ", also those that do not wait yet. " +
-		"To confirm only some, name them instead of the pool."
+	return Advice + " The command covers every key of pool " + p.Name + ", including keys that are not waiting yet. " +
+		"To confirm only some keys, name them instead of the pool."
 }
 
 // Command returns the command that ends the wait. The command covers only this pool, because the

@@ -36,15 +36,15 @@ func Check(t reflect.Type, body *jsonbody.Object) error {
 }
 
 func checkPoolName(body *jsonbody.Object) {
-	body.RefuseEmpty("pool", "the keys could be those of the default pool and its owner")
+	body.RefuseEmpty("pool", "the keys could come from the default pool, and belong to its owner")
 }
 
 func checkPool(spec *jsonbody.Object) {
 	const notShared = "the pool would not be shared, and its pods' requests would cause deposits"
-	spec.RefuseEmpty("feeRecipient", "the signer would check no fee recipient")
+	spec.RefuseEmpty("feeRecipient", "the signer would not check the fee recipient")
 	spec.RefuseEmpty("maxKeys", "the number of keys would have no limit")
 	spec.RefuseEmpty("keystores", "secrets could leave the cluster")
-	spec.RefuseEmpty("pauseOnSlashing", "a slashing would pause nothing")
+	spec.RefuseEmpty("pauseOnSlashing", "a slashing would not pause the pool")
 	spec.RefuseEmpty("amountGwei", "each deposit would be 32 ETH")
 	spec.RefuseEmpty("shared", notShared)
 	spec.Object("shared").RefuseEmpty("copies", notShared)
@@ -61,12 +61,12 @@ func checkToken(token *jsonbody.Object) {
 		return
 	}
 	for _, limit := range wire.UnsafeLimits(token.HasValue) {
-		token.RefuseEmpty(limit, "the token would reach all "+limit)
+		token.RefuseEmpty(limit, "the token would have access to all "+limit)
 	}
 }
 
 func checkSeenStop(seen *jsonbody.Object) {
-	seen.RefuseEmpty("reason", "stops that you have not seen would end too")
+	seen.RefuseEmpty("reason", "stops that you have not seen would be lifted too")
 }
 
 func checkNetwork(network *jsonbody.Object) {

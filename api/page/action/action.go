@@ -101,7 +101,7 @@ func Open(name string, r Request) (*Dialog, error) {
 		return nil, problem.New(problem.NotFound, "no such action")
 	case !Offered(name, r.Caller):
 		return nil, r.Deny("role", problem.New(problem.Forbidden,
-			"the role or the limits of %s do not permit the action %s", r.Caller.Name, name))
+			"%s is not permitted to perform the action %s, because of its role or its limits", r.Caller.Name, name))
 	}
 	d, err := a.open(r)
 	if err != nil {
@@ -117,7 +117,7 @@ func Open(name string, r Request) (*Dialog, error) {
 func (d *Dialog) Submit(form url.Values) error {
 	if form.Get("seen") != d.Seen {
 		return problem.New(problem.WrongState,
-			"nothing was done, because the state changed while the dialog was open: read it again")
+			"nothing was done, because the state changed while the dialog was open: review the dialog again")
 	}
 	dangerous := d.Danger != nil && (!d.Danger.Optional || form.Get("choice") == choiceConfirmed)
 	if dangerous && strings.TrimSpace(form.Get("name")) != d.Danger.Name {

@@ -54,7 +54,7 @@ func restoreDialog(r Request) (*Dialog, error) {
 	for pool := range r.View.Pools() {
 		if fsm.FeeRecipientReverted(pool) {
 			return nil, problem.New(problem.WrongState,
-				"pool %s had another fee recipient before the restore than in the backup: "+
+				"the fee recipient of pool %s differs between the backup and the state before the restore: "+
 					"choose one with the commands that keysteward restore status prints", pool.GetName())
 		}
 	}
@@ -68,9 +68,9 @@ func restoreDialog(r Request) (*Dialog, error) {
 		object: "number " + strconv.FormatInt(number, 10),
 		Danger: &Danger{
 			Title: "A key that signs in two places is slashed", Name: "validators stopped", Button: "Confirm restore",
-			Text: "You confirm that this cluster's keystores are in use only in " +
-				"the pods that Assignments lists for them. First stop the lost cluster and all " +
-				"other validators with keystores, permanently. Pods of shared pools keep running.",
+			Text: "You confirm that this cluster's keystores are in use only in the pods that the Assignments page " +
+				"lists for them. First, permanently stop the lost cluster and all other validators that have " +
+				"keystores. Pods of shared pools can keep running.",
 		},
 		run: func(url.Values) error {
 			return r.Invoke(http.MethodPost, "/v1/restore/confirm", confirmation, nil)

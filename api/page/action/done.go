@@ -18,7 +18,7 @@ var confirmations = map[string]struct{ text, unnamed string }{
 	"retire":     {"The key %s was retired.", "that you chose"},
 	"resume":     {"Deposits were resumed from %s.", "the funding account"},
 	"pause":      {"Signing was paused for %s.", "the chosen keys"},
-	"unpause":    {"The pause was ended for %s.", "the chosen keys"},
+	"unpause":    {"The pause was lifted for %s.", "the chosen keys"},
 	"update":     {"The logical cloud %s is being updated.", "that you chose"},
 	"transfer":   {"Leadership was transferred to %s.", "another member"},
 	"restore":    {"The restore %s was confirmed.", "of the backup"},

@@ -13,7 +13,7 @@ func TestConfirmationNamesItsObject(t *testing.T) {
 	for outcome, want := range map[string]string{
 		"pause:key " + key:          "Signing was paused for key 0xabababab….",
 		"pause:all":                 "Signing was paused for all keys.",
-		"unpause:pod a/b in pool c": "The pause was ended for pod a/b in pool c.",
+		"unpause:pod a/b in pool c": "The pause was lifted for pod a/b in pool c.",
 		"retire:" + key:             "The key 0xabababab… was retired.",
 		"restore:number 2":          "The restore number 2 was confirmed.",
 		"pause":                     "Signing was paused for the chosen keys.",

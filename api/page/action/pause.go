@@ -58,7 +58,7 @@ func pauseDialog(r Request) (*Dialog, error) {
 	if err != nil {
 		return nil, err
 	}
-	text := "The remote signer refuses every further block and attestation, and no pod gets keystores. " +
+	text := "The remote signer will refuse all further blocks and attestations, and no pod will get keystores. " +
 		"The validators miss their duties until you resume."
 	keys, pods := validators.PodsWithKeystores(r.View, t)
 	if keys > 0 {

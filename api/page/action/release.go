@@ -77,7 +77,7 @@ func withdrawDialog(r Request) (*Dialog, error) {
 		Button: "Withdraw request",
 		Seen:   q.GetPod().GetUid(),
 		Back:   address.Pod(r.Object),
-		Text: "No further deposits are signed for it. Signed ones continue, " +
+		Text: "No further deposits are signed for this request. Deposits that are already signed continue, " +
 			"and their keys become free. A running pod can request keys again.",
 		run: func(url.Values) error { return r.deleteAllocation(q.GetPod(), 0, false) },
 	}, nil

@@ -34,14 +34,14 @@ func resumeDialog(r Request) (*Dialog, error) {
 				Title:  "Another party may have the key of the funding account",
 				Name:   address[:8],
 				Button: "Resume deposits",
-				Text: "You confirm that you know the account's transactions, and that nothing else uses it any more. " +
-					"If a second cluster has the same seed, keys can be deposited twice.",
+				Text: "You confirm that you recognize the account's transactions, and that nothing else uses the " +
+					"account anymore. If a second cluster has the same seed, keys can be deposited twice.",
 			},
 			run: func(url.Values) error { return r.Invoke(http.MethodPost, "/v1/deposits/resume", seen, nil) },
 		}
 		if kinds := fsm.StopKindsOf(a.GetStop().GetReason()); slices.Contains(kinds, fsm.StoppedByFork) {
 			if len(kinds) == 1 {
-				d.Danger.Title = "A deposit cannot be taken back"
+				d.Danger.Title = "A deposit cannot be undone"
 				d.Danger.Text = ""
 			}
 			d.Danger.Text = strings.TrimSpace(d.Danger.Text +
@@ -52,8 +52,8 @@ func resumeDialog(r Request) (*Dialog, error) {
 		}
 		if a.GetStop() == nil {
 			d.Text = "Payments are held after a restore."
-			d.Danger.Title = "A deposit cannot be taken back"
-			d.Danger.Text = "The backup can have orders that were withdrawn or corrected since."
+			d.Danger.Title = "A deposit cannot be undone"
+			d.Danger.Text = "The backup may contain orders that were withdrawn or corrected later."
 		}
 		return d, addHeldOrders(r, d)
 	}

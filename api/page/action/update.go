@@ -66,7 +66,7 @@ func (d *Dialog) offerToKeep(k *fsmpb.LogicalCloud, left string) {
 		},
 		{
 			Value: choiceConfirmed, Label: "Delete namespace " + k.GetNamespace(), Disabled: k.GetKeepNamespace(),
-			Text: "Only if Keysteward created it, and the cloud does not have keepNamespace.",
+			Text: "This happens only if Keysteward created the namespace, and the cloud does not set keepNamespace.",
 		},
 	}
 	d.Danger.Optional = true

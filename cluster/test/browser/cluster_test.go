@@ -142,7 +142,7 @@ func TestPageSurvivesAKilledLeader(t *testing.T) {
 	b.sees("Remote signer", " epoch")
 	b.check("running-assignments")
 	b.open("/ui/cluster")
-	b.sees("99 of 100 writes")
+	b.sees("99th percentile")
 	b.click("Transfer leadership")
 	b.sees("pause briefly")
 	b.check("transfer")

@@ -115,6 +115,6 @@ func TestMissedDutiesAndPauses(t *testing.T) {
 	b.sees("A key that signs in two places is slashed")
 	b.click("Type")
 	b.press(fmt.Sprintf("0x%x\r", pubkey(4)[:4]))
-	b.sees("The pause was ended")
+	b.sees("The pause was lifted")
 	require.Nil(t, f.View().Pause(fsm.KeyTarget(pubkey(4))))
 }

@@ -34,11 +34,10 @@ func backupItems(f *facts.Facts) (items []Item) {
 	if b.Ahead != "" {
 		items = append(items, Item{
 			Kind: StateRolledBack, Title: "The cluster runs with outdated data",
-			Text: "Its own backup " + b.Ahead + " was ahead of its state, " +
-				"so the data folders were rolled back, as by volume snapshots. " +
-				"It can sign twice and give one keystore to two pods.",
+			Text: "Its own backup " + b.Ahead + " was newer than its state, so the data folders were rolled back, " +
+				"for example from volume snapshots. The cluster can sign twice and give one keystore to two pods.",
 			Action: "Restore that backup now. " +
-				"Only keysteward cluster recover is a safe way to start from a copy of a data folder.",
+				"The only safe way to start from a copy of a data folder is keysteward cluster recover.",
 			Command: "keysteward restore --stored " + b.Ahead + " --force-older",
 		})
 	}

@@ -10,8 +10,8 @@ import (
 var BeaconNode = &Kind{
 	Code: "beacon-node", Severity: warning, Area: wire.AreaKeys,
 	Alert: "KeystewardBeaconNodeDown", Runbook: remedyTable,
-	When: "the leader has been unable to use one of its beacon nodes for 30 seconds; " +
-		"for 15 minutes if it is syncing",
+	When: "the leader has been unable to use one of its beacon nodes for 30 seconds, " +
+		"or for 15 minutes if that node is syncing",
 	Notes: []string{
 		"It also names a beacon node whose head is [behind](../validators/deposits.md#several-beacon-nodes).",
 	},
@@ -39,19 +39,19 @@ func beaconItems(f *facts.Facts) (items []Item) {
 				Title:  "Beacon node " + p.Host + " cannot be used",
 				Grace:  beaconGrace,
 				Text: withReason(
-					"Slashings are not noticed, exits and stake changes fail, and new deposits can wait",
+					"Slashings go unnoticed, exits and stake changes fail, and new deposits may be delayed",
 					p.Detail),
 				Action: "Check the beacon node, or add another to the servers' --beacon-api.",
 			}
 			if r.BeaconUsable > 0 {
-				it.Text = withReason("Another beacon node serves", p.Detail)
+				it.Text = withReason("Another beacon node is used instead", p.Detail)
 				it.Action = "Check the beacon node."
 			}
 			if p.Behind {
 				it.Reason = reasonBehind
 				it.Title = "Beacon node " + p.Host + " is behind"
 				it.Text = withReason(
-					"It does not say that it is syncing, and is used only if no other beacon node serves",
+					"It does not report that it is syncing, and is used only if no other beacon node is available",
 					p.Detail)
 				it.Action = "Check that the beacon node has peers, and that its execution client runs."
 			}

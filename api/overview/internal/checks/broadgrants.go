@@ -15,7 +15,7 @@ var AccessSpansPools = &Kind{
 	Code: "access-spans-pools", Severity: warning, Area: wire.AreaKeys,
 	Alert: generalAlert, Runbook: remedyTable,
 	When: "a rule of `--pods`, or a token for a namespace or pod, " +
-		"[names no pool](access.md#pods) and reaches several",
+		"[names no pool](access.md#pods) and has access to several",
 }
 
 var broadGrants = Check{Kinds: []*Kind{AccessSpansPools}, Find: broadGrantItems}
@@ -35,16 +35,18 @@ func broadGrantItem(g access.BroadGrant) Item {
 	}
 	it := Item{
 		Kind: AccessSpansPools, Object: cmp.Or(g.Rule, g.Namespace),
-		Title:  "The rule " + g.Rule + " of --pods reaches several pools",
-		Text:   "Its pods can take keys of the pools " + pools + ", and have stakes paid where the cluster pays.",
+		Title: "The rule " + g.Rule + " of --pods has access to several pools",
+		Text: "Its pods can take keys of the pools " + pools + ", and can trigger deposits " +
+			"in the pools for which the cluster pays.",
 		Action: "Add :pool=NAME to the rule, and restart the servers one by one.",
 	}
 	if g.Rule == "" {
-		it.Title = "Tokens of namespace " + g.Namespace + " reach several pools"
+		it.Title = "Tokens of namespace " + g.Namespace + " have access to several pools"
 		it.Text = fmt.Sprintf(
-			"%s, such as %s, can take keys of the pools %s, and have stakes paid where the cluster pays.",
+			"%s, such as %s, can take keys of the pools %s, "+
+				"and can trigger deposits in the pools for which the cluster pays.",
 			format.Plural(len(g.Tokens), "token"), g.Tokens[0], pools)
-		it.Action = "Replace them by tokens from keysteward tokens create --pool NAME, and revoke them."
+		it.Action = "Create new tokens with keysteward tokens create --pool NAME, and revoke the old ones."
 		it.Command = "keysteward tokens list"
 	}
 	return it

@@ -206,7 +206,7 @@ var causeCases = map[string]causeCase{
 			s.own = resetItems(s.Facts)
 			s.own[0].Since = s.began()
 		},
-		says:  "another genesis time",
+		says:  "a different genesis time",
 		delay: 30 * time.Second,
 		cells: signerCells(stoodIn, cells{
 			DepositsWaiting:    wholeCluster,

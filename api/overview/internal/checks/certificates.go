@@ -25,11 +25,12 @@ var (
 	ClientCertificate = &Kind{
 		Code: "client-certificate", Severity: warning, Area: wire.AreaKeys,
 		Alert: generalAlert, Runbook: "a-certificate-has-expired",
-		When: "a validator has sent a client certificate in the last sixth of its life, within 10 minutes",
+		When: "within the last 10 minutes, " +
+			"a validator has sent a client certificate that is in the last sixth of its life",
 	}
 )
 
-const renewalAdvice = "With the chart, the renewal has failed: see docs/start/kubernetes.md#certificates."
+const renewalAdvice = "If you use the Helm chart, its renewal has failed: see docs/start/kubernetes.md#certificates."
 
 var memberCertificates = Check{Kinds: []*Kind{CertificateExpiring}, Find: memberCertificateItems}
 

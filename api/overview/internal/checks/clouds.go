@@ -27,7 +27,7 @@ var (
 	CloudFull = &Kind{
 		Code: "cloud-full", Severity: warning, Area: wire.AreaClouds,
 		Alert: generalAlert, Runbook: remedyTable,
-		When: "the teams of a logical cloud have 2,000 members in a cluster, so new ones are refused",
+		When: "the teams of a logical cloud have 2,000 members in a cluster, so new members are refused",
 	}
 )
 
@@ -62,8 +62,8 @@ func fullCloudItem(row *fsmpb.Certificate) Item {
 		Kind:    CloudFull,
 		Object:  name,
 		Title:   "Cloud " + name + " is full in " + row.GetCluster(),
-		Text:    "Its teams have reached the limit of members, so new ones get no access.",
-		Action:  "Give a team a cloud of its own.",
+		Text:    "Its teams have reached the member limit, so new members get no access.",
+		Action:  "Move a team to a separate cloud.",
 		Command: "keysteward clouds status " + shell.Join(row.GetProject(), row.GetCloud()),
 		Scope:   scope.Project(row.GetProject()),
 	}
@@ -92,7 +92,7 @@ func cloudItem(f *facts.Facts, row *fsmpb.Certificate) (_ Item, due bool) {
 		it.Kind = CloudFailed
 		it.Title = "Cloud " + name + " has failed in " + row.GetCluster()
 		it.Text = withReason("The Kubernetes cluster issued no certificate", row.GetDetail())
-		it.Action = "Remove the cause, then request another one."
+		it.Action = "Remove the cause, then request a new certificate."
 		it.Command = "keysteward clouds update " + shell.Join(row.GetProject(), row.GetCloud())
 	}
 	return it, true

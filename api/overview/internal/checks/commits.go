@@ -19,7 +19,8 @@ var (
 	MemberLagging = &Kind{
 		Code: "member-lagging", Severity: warning, Area: wire.AreaCluster,
 		Alert: generalAlert, Runbook: remedyTable,
-		When: "for 30 seconds, a member has lacked over 1,000 log entries, or has applied none while others do",
+		When: "for 30 seconds, a member has been over 1,000 log entries behind, " +
+			"or has applied no entries while other members did",
 	}
 )
 
@@ -39,8 +40,8 @@ func commitItems(f *facts.Facts) (items []Item) {
 			Scope:   scope.Everyone(),
 			Command: clusterStatusCommand,
 			Text:    withReason(outageText(f), detail),
-			Action: "Repair any member that another item names. Otherwise check that large " +
-				"packets pass between the members (MTU), and that a majority of their disks write.",
+			Action: "If another item names a member, repair that member. Otherwise check that large packets pass " +
+				"between the members (MTU), and that a majority of them can write to disk.",
 		}}
 	}
 	for _, m := range f.Cluster.Members {
@@ -84,7 +85,7 @@ func lagItems(f *facts.Facts) (items []Item) {
 	for m := range f.Reachable() {
 		if m.Lag > facts.MaxLag {
 			items = append(items, laggingItem(m,
-				fmt.Sprintf("It lacks %d log entries and cannot lead until it has caught up.", m.Lag)))
+				fmt.Sprintf("It is %d log entries behind, and cannot lead until it has caught up.", m.Lag)))
 		}
 	}
 	return items
@@ -93,6 +94,7 @@ func lagItems(f *facts.Facts) (items []Item) {
 func laggingItem(m wire.MemberFigures, text string) Item {
 	return Item{
 		Kind: MemberLagging, Object: m.ID, Title: m.Name + " lags behind", Grace: memberGrace, Text: text,
-		Action: "Check its disk, processor and network, also for large packets (MTU).", Command: clusterStatusCommand,
+		Action:  "Check its disk, processor and network, including whether large packets pass (MTU).",
+		Command: clusterStatusCommand,
 	}
 }

@@ -19,13 +19,13 @@ var (
 		Code: "attestation-unconfirmed", Severity: warning, Area: wire.AreaKeys,
 		Alert: "KeystewardAttestationsUnconfirmed", Runbook: "attestations-are-not-confirmed",
 		When: "a member has signed attestations for 30 seconds while too few beacon nodes answered, " +
-			"or has signed disputed ones with `--confirm-mode warn`, " +
-			"or fails votes because its beacon nodes are silent or repeatedly lack the block",
+			"has signed disputed ones with `--confirm-mode warn`, " +
+			"or refuses votes because its beacon nodes do not answer or repeatedly lack the block",
 	}
 	BeaconNodeDiffers = &Kind{
 		Code: "beacon-node-differs", Severity: warning, Area: wire.AreaKeys,
 		Alert: generalAlert, Runbook: "attestations-are-not-confirmed",
-		When: "a beacon node has had another source or target than the others for 30 seconds",
+		When: "for 30 seconds, a beacon node's source or target has differed from that of the others",
 	}
 	ConfirmationDiffers = &Kind{
 		Code: "confirmation-differs", Severity: warning, Area: wire.AreaCluster,
@@ -79,11 +79,12 @@ func confirmationItems(f *facts.Facts) (items []Item) {
 			parts = append(parts, strings.Join(bySettings[settings], ", ")+": "+settings)
 		}
 		items = append(items, Item{
-			Kind:   ConfirmationDiffers,
-			Title:  "Members confirm attestations differently",
-			Grace:  settingsGrace,
-			Text:   withReason("A vote that one member refuses can be signed by another", strings.Join(parts, "; ")),
-			Action: "Give all members the same --confirm-attestations and --confirm-mode, and as many beacon nodes.",
+			Kind:  ConfirmationDiffers,
+			Title: "Members confirm attestations differently",
+			Grace: settingsGrace,
+			Text:  withReason("A vote that one member refuses can be signed by another", strings.Join(parts, "; ")),
+			Action: "Give all members the same --confirm-attestations and --confirm-mode, " +
+				"and the same number of beacon nodes.",
 		})
 	}
 	return items
@@ -136,7 +137,7 @@ func unverifiedItems(f *facts.Facts) (items []Item) {
 			Object: m.Name,
 			Title:  m.Name + " cannot confirm attestations",
 			Since:  refusals[i].First,
-			Text: withReason("Its beacon nodes are silent, or lack the blocks that pods vote for",
+			Text: withReason("Its beacon nodes do not answer, or lack the blocks that pods vote for",
 				refusals[i].Detail),
 			Action: "Repair its beacon nodes. If they lack blocks, first find out whether those blocks are valid.",
 		})

@@ -14,7 +14,8 @@ import (
 var SignatureRefused = &Kind{
 	Code: "signature-refused", Severity: critical, Area: wire.AreaKeys,
 	Alert: "KeystewardTwoValidators", Runbook: remedyTable,
-	When:  "a pod asks for a slashable signature, or for over a minute with a key that it does not hold",
+	When: "a pod asks for a slashable signature, " +
+		"or has asked for over a minute to sign with a key that it does not hold",
 	Notes: []string{"The item ends 15 minutes after the pod's last request."},
 }
 

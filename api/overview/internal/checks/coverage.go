@@ -18,13 +18,13 @@ var (
 		Alert: "KeystewardKeysUnserved", Runbook: "shared-keys-lack-clients",
 		When: "for 30 seconds some keys of a [shared pool](../validators/shared-pools.md#when-pods-change) " +
 			"have been in no working pod",
-		Notes: []string{"The item waits two epochs longer while a pod has yet to attest and none is broken."},
+		Notes: []string{"The item appears two epochs later if a pod has not attested yet and no pod is broken."},
 	}
 	KeysLackCopies = &Kind{
 		Code: "keys-lack-copies", Severity: warning, Area: wire.AreaKeys,
 		Alert: "KeystewardKeysUnserved", Runbook: "shared-keys-lack-clients",
 		When:  "for 5 minutes some keys have been in fewer working pods than `copies`",
-		Notes: []string{"The item waits two epochs longer while a pod has yet to attest and none is broken."},
+		Notes: []string{"The item appears two epochs later if a pod has not attested yet and no pod is broken."},
 	}
 )
 
@@ -44,21 +44,21 @@ func coverageItems(f *facts.Facts) (items []Item) {
 			Kind:    KeysUnserved,
 			Scope:   scope.Pool(c.Pool),
 			Command: "keysteward pools get " + c.Pool,
-			Action: "Check the clients and beacon nodes of the pods that do not work. " +
-				"If all work, add pods or raise the limit of keys in --pods.",
+			Action: "Check the validator clients and beacon nodes of the failing pods. " +
+				"If all pods work, add pods or raise the key limit in --pods.",
 		}
 		switch {
 		case c.Unserved > 0:
 			it.Grace = unservedGrace
 			it.Title = "Keys of pool " + c.Pool + " have no working validator client"
-			it.Text = "No working pod has " + format.Plural(c.Unserved, "key") +
+			it.Text = "No working pod serves " + format.Plural(c.Unserved, "key") +
 				". Active validators among them miss their duties."
 		case c.Lacking > 0:
 			it.Kind = KeysLackCopies
 			it.Grace = copiesGrace
 			it.Title = "Keys of pool " + c.Pool + " have too few copies"
 			it.Text = "For " + format.Plural(c.Lacking, "key") +
-				", the number of working pods is below spec.shared.copies. A lost pod would cost duties."
+				", the number of working pods is below spec.shared.copies. Losing a pod could cause missed duties."
 		default:
 			continue
 		}

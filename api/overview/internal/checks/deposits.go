@@ -144,7 +144,7 @@ func stopItem(f *facts.Facts, a *fsmpb.Account, stop *fsmpb.Stop) Item {
 	}
 	var actions []string
 	if len(kinds) > 1 {
-		actions = []string{"Resuming ends all these stops, so first deal with each."}
+		actions = []string{"Resuming lifts all these stops, so resolve each of them first."}
 	}
 	for _, kind := range kinds {
 		actions = append(actions, stopAdvice[kind].action)
@@ -162,10 +162,11 @@ var stopAdvice = map[fsm.StopKind]struct{ text, action string }{
 	},
 	fsm.StoppedByFork: {
 		"A deposit could be lost",
-		"Upgrade Keysteward, or make sure that the fork leaves deposits as they are. Then resume.",
+		"Upgrade Keysteward, or make sure that the fork does not change how deposits work. Then resume.",
 	},
 	fsm.StoppedByHold: {
-		"Payments are held after a restore, because the backup can have orders that were withdrawn or corrected since.",
+		"Payments are held after a restore, " +
+			"because the backup may contain orders that were withdrawn or corrected later.",
 		"Check what would be paid, correct it, and then resume deposits.",
 	},
 	fsm.StoppedByOtherSender: {

@@ -28,12 +28,12 @@ var (
 	RestoreDisputes = &Kind{
 		Code: "restore-disputes", Severity: warning, Area: wire.AreaCluster,
 		Alert: generalAlert, Runbook: "restore-a-backup",
-		When: "a restore withholds from pools or clouds what their backup grants, until they are applied again",
+		When: "a restore withholds access that the backup grants to pools or clouds, until they are applied again",
 	}
 )
 
-const adviceChooseVersion = "Apply your present file. " +
-	"If the restore is meant to undo the change, run keysteward restore accept."
+const adviceChooseVersion = "Apply your current file. " +
+	"If you want the restore to undo the change, run keysteward restore accept."
 
 var disputesOfRestore = Check{Kinds: []*Kind{RemovedKEKRestored, RestoreRedirects, RestoreDisputes}, Find: disputeItems}
 
@@ -47,10 +47,11 @@ func disputeItems(f *facts.Facts) (items []Item) {
 	}
 	for _, id := range f.View.RemovedKEKs() {
 		items = append(items, Item{
-			Kind: RemovedKEKRestored, Object: id, Title: "A removed key-encryption key is back",
+			Kind: RemovedKEKRestored, Object: id, Title: "A removed key-encryption key was restored",
 			Text: "A restore has undone the removal of " + id +
-				". Its holder can open new backups, so the members share no sessions.",
-			Action: "Add a key that all members have with keysteward seal add. The leader then removes this one again.",
+				". Anyone who has that key can decrypt new backups, so the members do not share sessions.",
+			Action: "Run keysteward seal add with a key that all members have. " +
+				"The leader then removes the old key again.",
 		})
 	}
 	pools := 0
@@ -76,9 +77,9 @@ func disputeItems(f *facts.Facts) (items []Item) {
 	if pools+clouds > 0 && !f.View.RestoreOpen() {
 		items = append(items, Item{
 			Kind:   RestoreDisputes,
-			Title:  "A restore withholds what may have been taken back",
+			Title:  "A restore withholds access that may have been revoked",
 			Action: adviceChooseVersion,
-			Text: fmt.Sprintf("%s and %s are not as in the backup.",
+			Text: fmt.Sprintf("%s and %s differ from the backup.",
 				format.Plural(pools, "pool"), format.Plural(clouds, "logical cloud")),
 		})
 	}

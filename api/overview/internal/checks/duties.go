@@ -22,7 +22,8 @@ var (
 	PoolStopped = &Kind{
 		Code: "pool-stopped", Severity: critical, Area: wire.AreaKeys, LosesDuties: true,
 		Alert: "KeystewardPoolStopped", Runbook: "duties-are-missed",
-		When: "no key of a pool attested in the last epoch read; in a pool of fewer than four keys, for four epochs",
+		When: "no key of a pool attested in the last epoch that was read, " +
+			"or for four epochs if the pool has fewer than four keys",
 	}
 	KeysIdle = &Kind{
 		Code: "keys-idle", Severity: critical, Area: wire.AreaKeys, LosesDuties: true,
@@ -101,7 +102,7 @@ var silentKeys = Check{Kinds: []*Kind{DutiesMissed}, Find: silentItems}
 // silentItems reports keys that get no signatures, while the chain's results are unknown.
 func silentItems(f *facts.Facts) (items []Item) {
 	for _, g := range f.Silent.Groups {
-		text := fmt.Sprintf("%d of its %s got no attestation signed in two epochs.",
+		text := fmt.Sprintf("%d of its %s signed no attestation in two epochs.",
 			g.Count, format.Plural(g.All, "key"))
 		var it Item
 		if g.Pod != nil {
@@ -145,11 +146,11 @@ func withMissing(it Item, m *beacon.Missing, missing int, othersWork bool) Item 
 	switch named := strings.Join(m.Named, ", "); {
 	case !othersWork, named == "":
 	case missing == 1:
-		it.Text += " The key that misses is " + named + "."
+		it.Text += " The affected key is " + named + "."
 	case missing == len(m.Named):
-		it.Text += " The keys that miss are " + named + "."
+		it.Text += " The affected keys are " + named + "."
 	default:
-		it.Text += " The first keys that miss are " + named + "."
+		it.Text += " The first affected keys are " + named + "."
 	}
 	return it
 }

@@ -17,7 +17,7 @@ var KeyRunsElsewhere = &Kind{
 	Code: "key-runs-elsewhere", Severity: critical, Area: wire.AreaKeys,
 	Alert: "KeystewardKeyRunsElsewhere", Runbook: "a-key-runs-elsewhere",
 	When: "a key [signed outside the cluster](../validators/duties.md#keys-that-run-elsewhere), or a " +
-		"[restore](restores.md#decide-disputes) has paused it because it may do so",
+		"[restore](restores.md#decide-disputes) has paused a key that may run elsewhere",
 }
 
 var manyKeysElsewhere = Check{Kinds: []*Kind{KeyRunsElsewhere}, Find: elsewhereItems}
@@ -45,10 +45,11 @@ func manyElsewhereItem(keys int, epoch uint64, target ...string) Item {
 	return Item{
 		Kind: KeyRunsElsewhere, Title: "Many keys seem to run elsewhere",
 		Text: fmt.Sprintf(
-			"%d keys signed in epoch %d, but not through this cluster. None was paused: the beacon node can be wrong.",
+			"%d keys signed in epoch %d, but not through this cluster. "+
+				"None was paused, because the beacon node may be wrong.",
 			keys, epoch),
-		Action: "Check them with another beacon node. " +
-			"If they do sign, pause signing and stop the other validator client.",
+		Action: "Check the keys with another beacon node. " +
+			"If they do sign elsewhere, pause signing and stop the other validator client.",
 		Command: "keysteward pause " + shell.Join(target...) + " --reason 'keys run elsewhere'",
 	}
 }
@@ -70,7 +71,7 @@ func SignedInQuarantineItem(pool string, keys []*fsmpb.Key) Item {
 	key := httpserver.Hex(k.GetPubkey())
 	more := ""
 	if n := len(keys) - 1; n > 0 {
-		more = fmt.Sprintf(" So did %d more.", n)
+		more = fmt.Sprintf(" Other keys that did the same: %d.", n)
 	}
 	return Item{
 		Kind:    KeyRunsElsewhere,

@@ -30,7 +30,7 @@ var (
 		Code: "exit-refused", Severity: warning, Area: wire.AreaKeys,
 		Alert: generalAlert, Runbook: "an-exit-was-refused",
 		When: "the [ejector's webhook](../validators/pools.md#lido) refused a request, " +
-			"and the validator does not exit yet",
+			"and the validator is not exiting yet",
 		Notes: []string{"The item lasts at most a day, or 20 minutes if the validator is unknown."},
 	}
 )
@@ -69,12 +69,11 @@ func overdueExitItems(f *facts.Facts) (items []Item) {
 			Scope: scope.Pool(pool),
 			Since: overdue.submitted.Add(overdueAfter),
 			Title: "Exits of pool " + pool + " do not reach the chain",
-			Text: fmt.Sprintf("The beacon chain lacks %s. The oldest is that of key %s.",
+			Text: fmt.Sprintf("The beacon chain lacks %s. The oldest is for key %s.",
 				format.Plural(overdue.count, "submitted exit"), key),
-			Action: "Sign each exit with keysteward keys exit PUBLICKEY --print, " +
-				"and submit it elsewhere, such as to another beacon node. " +
-				"The leader keeps sending the exits, but Lighthouse does not pass on a repeated one. " +
-				"Also check that the beacon nodes have peers, and read the leader's log.",
+			Action: "Sign each exit with keysteward keys exit PUBLICKEY --print, and submit it elsewhere, such as to " +
+				"another beacon node. The leader keeps sending the exits, but Lighthouse does not broadcast a " +
+				"repeated exit. Also check that the beacon nodes have peers, and read the leader's log.",
 			Command: "keysteward keys show " + key,
 		})
 	}
@@ -124,7 +123,7 @@ func refusedExitItems(f *facts.Facts) (items []Item) {
 			Since:  r.First,
 			Title:  "An exit request was refused",
 			Text:   withReason("The ejector's webhook refused "+format.Plural(r.Count, "request"), r.Detail),
-			Action: "Remove the cause: the ejector repeats its request. Lido fines an exit that is late.",
+			Action: "Remove the cause. The ejector repeats its request automatically. Lido penalizes late exits.",
 		}
 		if r.Pool != "" {
 			it.Scope = scope.Pool(r.Pool)

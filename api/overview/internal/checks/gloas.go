@@ -58,18 +58,19 @@ func gloasCauses(f *facts.Facts) []forkCause {
 		remedy:  "Update these beacon nodes and their execution clients.",
 	}
 	pods := forkCause{
-		problem: "Pods whose validator client does not serve builder_config, " +
-			"and so seems to lack the fork and would miss every duty",
+		problem: "Pods that would miss every duty, " +
+			"because their validator client does not serve builder_config and so seems to lack the fork",
 		remedy: "Update the image of these pods.",
 	}
 	dates := forkCause{
-		problem: "Pods whose validator client has no date for the fork, or another one, and would miss every duty",
-		remedy:  "Give these pods an image whose release notes name this date.",
+		problem: "Pods that would miss every duty, " +
+			"because their validator client has no date or a different date for the fork",
+		remedy: "Give these pods an image whose release notes name this date.",
 	}
 	builders := forkCause{
 		problem: "Pools that register with relays but have no builders, and would get no bids from relays",
-		remedy: "Add builders to these pools, and choose maxExecutionPaymentGwei for each: " +
-			"with 0, a relay that only promises never wins.",
+		remedy: "Add builders to these pools, and set maxExecutionPaymentGwei for each builder. " +
+			"With 0, a bid that consists only of a promised payment never wins.",
 	}
 	gas := forkCause{
 		problem: fmt.Sprintf("Pools whose gasLimit overrides the network's %d", scheduledGasLimit(f)),
@@ -91,7 +92,7 @@ func gloasCauses(f *facts.Facts) []forkCause {
 		}
 	}
 	if slices.Contains(builders.names, fsm.DefaultPool) {
-		builders.remedy += " The pool default has none: move its keys to a named pool."
+		builders.remedy += " The default pool cannot have builders: move its keys to a named pool."
 	}
 	if scheduled := scheduledGasLimit(f); scheduled != 0 {
 		gas.names = poolsWithOtherGasLimit(f.View, scheduled)
@@ -125,7 +126,8 @@ func poolsWithOtherGasLimit(view *fsm.View, gas uint64) (names []string) {
 func UncheckedForGloas(f *facts.Facts) string {
 	unchecked := []string{
 		"execution clients", "beacon nodes that are not in --beacon-api", "pods without the proxy's --keymanager-url",
-		"the fork schedule of validator clients, except Lighthouse's with proxy and nodes from version 0.8.0 on",
+		"the fork schedule of validator clients, " +
+			"except for Lighthouse if the proxy and the nodes run version 0.8.0 or later",
 		"whether a client signs the fork's messages remotely",
 	}
 	var silent []string

@@ -12,7 +12,7 @@ import (
 var IdentitiesSuspended = &Kind{
 	Code: "identities-suspended", Severity: warning, Area: wire.AreaClouds,
 	Alert: generalAlert, Runbook: remedyTable,
-	When: "people get no kubeconfigs of a live logical cloud, " +
+	When: "people cannot get kubeconfigs of a live logical cloud, " +
 		"because a restore or an operator has suspended their identities",
 }
 
@@ -34,8 +34,8 @@ func identityItems(f *facts.Facts) (items []Item) {
 			Kind:  IdentitiesSuspended,
 			Title: "Identities in project " + project + " are suspended",
 			Since: httpserver.Time(lastAction.GetWallMs()),
-			Text: "These people get no kubeconfigs. A restore suspends all, " +
-				"because the backup can name people who were removed since.",
+			Text: "These people cannot get kubeconfigs. " +
+				"A restore suspends all identities, because the backup may name people who were removed later.",
 			Action:  "Apply the clouds' files again, without the people who should have no access.",
 			Command: "keysteward clouds users list " + shell.Join(project),
 			Scope:   scope.Project(project),

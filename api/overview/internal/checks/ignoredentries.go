@@ -20,9 +20,9 @@ func ignoredEntryItems(f *facts.Facts) (items []Item) {
 		if n := len(items); n == 0 || items[n-1].Object != e.File {
 			items = append(items, Item{
 				Kind: EntryIgnored, Object: e.File, Title: "Entries of " + e.File + " match nobody",
-				Text: "An empty field would widen an entry.",
-				Action: "Give each such field a value, or remove the entry. " +
-					"Remove only the field if the entry is meant to lack that limit.",
+				Text: "They are ignored, because an empty field would grant more access.",
+				Action: "Give each empty field a value, or remove the entry. " +
+					"If the entry should not have that limit, remove only the field.",
 			})
 		}
 		items[len(items)-1].Text += " In " + e.Entry + ", " + e.Field + " is empty."

@@ -36,15 +36,15 @@ func keystoreSourceItems(f *facts.Facts) []Item {
 		return nil
 	}
 	holders := slices.DeleteFunc(slices.Collect(f.View.Allocations()), (*fsmpb.Allocation).GetRemote)
-	signers := "all of them followed, including those that have ended"
+	signers := "all of these pods followed, including pods that have terminated"
 	command := assumed.Command + " --keystores"
 	if f.View.HighestJustified() <= chain.Justified {
 		// An operator has already confirmed the chain for the cluster's own pods. Only keys that
 		// may have had a signer outside the cluster still wait.
 		var pool string
 		pool, holders = poolWithOutsideSigners(f.View, holders, chain.Justified)
-		signers = "the former signers of all keys of pool " + pool + " followed, " +
-			"also outside this cluster and before a restore"
+		signers = "the former signers of all keys of pool " + pool + " followed, including signers outside this " +
+			"cluster or before a restore"
 		command = (&assumed.Pool{Name: pool}).Command()
 	}
 	if len(holders) == 0 {
@@ -57,9 +57,9 @@ func keystoreSourceItems(f *facts.Facts) []Item {
 	return []Item{{
 		Kind: SourceNotJustified, Grace: 2 * f.Epoch, Scope: scope.Cluster().AlsoFor(pods...),
 		Title: "Pods with keystores cannot attest after a restart",
-		Text: fmt.Sprintf("A beacon node has called epoch %d justified, but the chain has justified only epoch %d. "+
-			"A signer may have voted with the higher source, "+
-			"so the file of allocate --slashing-protection forbids attestations until the chain justifies it.",
+		Text: fmt.Sprintf("A beacon node has reported epoch %d as justified, "+
+			"but the chain has justified only epoch %d. A signer may have voted with the higher source, "+
+			"so the file of allocate --slashing-protection forbids attestations until the chain justifies that epoch.",
 			highest, chain.Justified),
 		Action: "Do not restart pods with keystores, and never start one without that file. " +
 			"Find out which chain " + signers + ". " +

@@ -61,7 +61,7 @@ func kubernetesClusterItems(f *facts.Facts) (items []Item) {
 				Object: name,
 				Title:  "Kubernetes cluster " + name + " is not usable",
 				Since:  httpserver.Time(h.GetSinceWallMs()),
-				Text: withReason("Its clouds are not updated and their certificates not renewed",
+				Text: withReason("Its clouds are not updated, and their certificates are not renewed",
 					cmp.Or(h.GetDetail(), h.GetCode())),
 				Action:  "Repair the cluster, or replace its kubeconfig.",
 				Command: "keysteward clouds clusters check " + shell.Join(provider, cluster),
@@ -73,7 +73,7 @@ func kubernetesClusterItems(f *facts.Facts) (items []Item) {
 				Title:  "Credential of " + name + " expires",
 				Since:  expires.Add(-credentialNotice),
 				Text: "After " + expires.Format("2 January 15:04 MST") +
-					" its clouds are not updated and their certificates not renewed.",
+					", its clouds are no longer updated, and their certificates are not renewed.",
 				Action:  "Replace its kubeconfig.",
 				Command: "keysteward clouds clusters update " + shell.Join(provider, cluster) + " --kubeconfig FILE",
 			})
@@ -97,7 +97,7 @@ func refusesUsersItem(k *fsmpb.KubernetesCluster) Item {
 		Command: "keysteward clouds clusters update " + arguments + " --kubeconfig FILE",
 	}
 	if h.GetCode() == clouds.CodeOtherCluster {
-		it.Text = "It is another Kubernetes cluster than its clouds were applied to, " +
+		it.Text = "It is not the Kubernetes cluster that its clouds were applied to, " +
 			"so no kubeconfigs are served for it."
 		it.Action = "If it was rebuilt, move the clouds to it. Otherwise register the previous kubeconfig again."
 		it.Command = "keysteward clouds clusters move-clouds " + arguments

@@ -16,7 +16,7 @@ var NoLeader = &Kind{
 	Code: "no-leader", Severity: critical, Area: wire.AreaCluster, LosesDuties: true,
 	Alert: "KeystewardNoLeader", Runbook: "no-leader",
 	When:  "the node has had no leader for 5 seconds, or since its start if no other member has one",
-	Notes: []string{"A removed node that still runs has this item at once, and says that it was removed."},
+	Notes: []string{"A removed node that still runs reports this item at once, with the text that it was removed."},
 }
 
 const (
@@ -63,11 +63,11 @@ func leaderItems(f *facts.Facts) []Item {
 	if len(unreachable) > 0 {
 		it.Text += " Unreachable: " + strings.Join(unreachable, ", ") + "."
 		if slices.ContainsFunc(f.Status.Peers, func(p node.Peer) bool { return p.Moved }) {
-			it.Action = "Members have new addresses: start all nodes, " +
-				"each with all new addresses in --peers. /readyz names the old ones."
+			it.Action = "Members have new addresses: start every node with all new addresses in --peers. " +
+				"/readyz lists the old addresses."
 		}
 	} else {
-		it.Action = "Check that all nodes run and are unsealed: /readyz of each says what it waits for."
+		it.Action = "Check that all nodes are running and unsealed. Each node's /readyz shows what it is waiting for."
 	}
 	if len(f.Cluster.Members) == 0 {
 		explainEmptyNode(&it, f.Readiness)
@@ -109,9 +109,9 @@ func explainEmptyNode(it *Item, checks []node.Check) {
 	for _, check := range checks {
 		if reason, waits := strings.CutPrefix(check.Detail, notBootstrapped); waits {
 			it.Text = withReason("The cluster is not bootstrapped yet", reason)
-			it.Action = "Start every node of --peers, each with the same list, and let them reach each other. " +
-				"A new cluster needs all of them, not only a majority. " +
-				`If this cluster is not new, first read "No leader" in docs/runbook.md.`
+			it.Action = "Start every node in --peers with the same list, " +
+				"and make sure that they can reach each other. A new cluster needs all of them, not only a majority. " +
+				"If this cluster is not new, first read \"No leader\" in docs/runbook.md."
 			return
 		}
 	}
@@ -138,7 +138,7 @@ func explainByLostDisks(f *facts.Facts, it *Item) {
 	}
 	it.Text = fmt.Sprintf("%d of %d voters lost their disks, and with them the quorum: %s. %s.",
 		len(lost), voters, strings.Join(lost, ", "), outageText(f))
-	it.Action = "Bring the disks back. If they are permanently lost, " + quorumRunbook
+	it.Action = "Reattach the disks. If they are permanently lost, " + quorumRunbook
 	it.Command = "keysteward cluster recover --help"
 }
 

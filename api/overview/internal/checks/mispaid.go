@@ -57,9 +57,9 @@ func mispaidItem(b beacon.Proposal) Item {
 		Scope: scope.Pool(b.Pool).AlsoFor(scope.Holder(b.Holder)),
 		Text: fmt.Sprintf("In the block of slot %d, builder %s paid %s instead of %s.",
 			b.Slot, b.PaidBy, b.PaidTo, b.OwedTo),
-		Action: "Look up the validator's registration at the relay. " +
-			"If it has the pool's address, report the block and drop that relay. " +
-			"Otherwise it is an older one, or was signed with a keystore: register again.",
+		Action: "Look up the validator's registration at the relay. If it has the pool's address, report the block " +
+			"and stop using that relay. Otherwise the registration is outdated, or was signed with a keystore: " +
+			"register again.",
 		Command: "keysteward keys show " + shell.Join(b.Pubkey),
 	}
 }

@@ -51,7 +51,7 @@ func findEndedOutage(f *causeFacts) explainer {
 	}
 	return f.exceptKeystores(explanation{
 		sentence: "This node had no working leader until " + format.Time(f.lastOutage.to) +
-			". A pod that only lacked the remote signer recovers without a restart.",
+			". A pod that failed only because the remote signer was unavailable recovers without a restart.",
 		began: f.lastOutage.from,
 	})
 }
@@ -78,7 +78,7 @@ func (f *causeFacts) exceptKeystores(e explanation) explainer {
 		}
 		part := e
 		part.standIn = nil
-		part.sentence += " That explains nothing about its " + format.Plural(inKeystores, "key") +
+		part.sentence += " That does not affect its " + format.Plural(inKeystores, "key") +
 			" in keystores, unless a lease could not be renewed."
 		return part
 	}

@@ -49,11 +49,11 @@ func outdatedItems(f *facts.Facts) (items []Item) {
 			continue
 		}
 		for _, o := range f.Reports[m.ID].Outdated {
-			text := fmt.Sprintf("It had %d attestations signed, but no vote on a payload. "+
+			text := fmt.Sprintf("It asked for %d attestations, but for no vote on a payload. "+
 				"Such a client also loses its blocks or their fees.",
 				o.Attestations)
 			add(&fsmpb.Pod{Namespace: o.Namespace, Name: o.Pod, Uid: o.UID}, time.Time{},
-				"asks for none of the messages of Gloas", text)
+				"asks for none of the Gloas messages", text)
 		}
 	}
 	return items

@@ -28,7 +28,7 @@ var (
 	SlotLength = &Kind{
 		Code: "slot-length", Severity: critical, Area: wire.AreaKeys,
 		Alert: "KeystewardForkUnsupported", Runbook: "a-fork-is-not-supported",
-		When: "the chain's slots have another length than the cluster assumes, now or within 14 days",
+		When: "the chain's slot length differs from the one that the cluster assumes, now or within 14 days",
 	}
 	ChainNotFinalizing = &Kind{
 		Code: "chain-not-finalizing", Severity: warning, Area: wire.AreaKeys,
@@ -50,7 +50,7 @@ func outlookItems(f *facts.Facts) (items []Item) {
 			Scope:  scope.Everyone(),
 			Title:  "This version does not know the fork " + fork.Name,
 			Text: fmt.Sprintf("It applies from epoch %d, on %s. "+
-				"From then on, deposits stop and the signer refuses what it cannot hash.",
+				"From then on, deposits stop, and the signer refuses messages that it cannot hash.",
 				fork.Epoch, fork.At.Format(ForkTimeLayout)),
 			Action: "Upgrade Keysteward and the validator clients to versions that support the fork.",
 		})
@@ -65,7 +65,8 @@ func outlookItems(f *facts.Facts) (items []Item) {
 			Scope: scope.Everyone(),
 			Title: "The chain changes the length of its slots",
 			Text: fmt.Sprintf(
-				"%s a slot lasts %d ms, but the cluster assumes %d ms. With shorter slots, it stops signing duties.",
+				"%s a slot lasts %d ms, but the cluster assumes %d ms. "+
+					"If slots are shorter than assumed, the cluster stops signing duties.",
 				when, change.ToMs, change.FromMs),
 			Action: "Upgrade Keysteward to a version that supports the change. " +
 				"On a custom network, check --seconds-per-slot.",
@@ -86,7 +87,7 @@ func outlookItems(f *facts.Facts) (items []Item) {
 	if o.Problem != "" {
 		items = append(items, Item{
 			Kind: DutiesUnknown, Title: "Forks, finality or queued deposits cannot be read", Grace: 2 * f.Epoch,
-			Text: withReason("What status says about them can be outdated", o.Problem),
+			Text: withReason("The status may show outdated values for them", o.Problem),
 			Action: "Check that the beacon node serves its configuration, " +
 				"its finality checkpoints and its pending deposits.",
 		})

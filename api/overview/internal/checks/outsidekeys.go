@@ -49,7 +49,7 @@ func unconfirmedItems(f *facts.Facts) []Item {
 			"and retire those of other teams with keysteward keys retire --force."
 	}
 	if f.GenesisKeys > 0 && f.Reports[f.Cluster.Leader].WithoutExecution {
-		it.Text += " Validators that were deposited later cannot be found without an execution client."
+		it.Text += " Validators that were deposited after genesis cannot be found without an execution client."
 	}
 	return []Item{it}
 }
@@ -65,7 +65,7 @@ func withoutPoolItems(f *facts.Facts) []Item {
 		Title:   "Adopted keys have no pool",
 		Command: "keysteward keys list --pool " + shell.Join(fsm.NoPool),
 		Text: "The chain has deposits for " + format.Plural(f.KeysWithoutPool, "key") +
-			" of this seed. No named pool gets new deposits meanwhile.",
+			" of this seed. Until they have a pool, no named pool gets new deposits.",
 		Action: "Name their pool with keysteward keys move, " +
 			"or register their deposit data with keysteward keys generate --earlier.",
 	}}
@@ -84,8 +84,8 @@ func paidAfterRetirementItems(f *facts.Facts) (items []Item) {
 			Title: "A retired key got a deposit",
 			Text: "Key " + key +
 				" is in quarantine. Its validator loses stake once it is active, unless a pod signs for it.",
-			Action: "Bring it back with keysteward keys confirm-stopped, " +
-				"or end the validator with keysteward keys exit.",
+			Action: "Return the key to service with keysteward keys confirm-stopped, " +
+				"or exit the validator with keysteward keys exit.",
 			Command: "keysteward keys show " + key,
 		})
 	}

@@ -111,17 +111,18 @@ func KeyPauseItem(p *fsmpb.Pause, k *fsmpb.Key) Item {
 	case fsmpb.Pause_BLOCK_UNSPECIFIED:
 	case fsmpb.Pause_BLOCK_RETIRED_IN_POD:
 		it.Title = "A returned key may still run in its former pod"
-		it.Action = "Stop that pod, and delete its keystore. If this item stays, resume, " +
-			"which ends every reason of the pause. If the pod still runs, the key is slashed."
+		it.Action = "Stop that pod, and delete its keystore. If this item remains, resume signing, " +
+			"which lifts the pause whatever its reasons. If the pod still runs, the key is slashed."
 	default:
 		it.Title = "A restored key may run elsewhere"
-		it.Action = "If it is to stay elsewhere, retire it with keysteward keys retire --force. Otherwise: " + it.Action
+		it.Action = "If the key should keep running elsewhere, retire it with keysteward keys retire --force. " +
+			"Otherwise: " + it.Action
 	}
 	wasForPods := p.GetBlock() == fsmpb.Pause_BLOCK_RETIRED_IN_POD || p.GetBlock() == fsmpb.Pause_BLOCK_IN_POD
 	if wasForPods && len(p.GetPods()) == 0 {
 		it.Title = "A key stays paused after its former pod has stopped"
-		it.Action = "The pause comes from a restore, or has a further reason. Resume once no reason is left. " +
-			"If the key runs elsewhere, it is slashed."
+		it.Action = "The pause comes from a restore, or has an additional reason. " +
+			"Resume once all reasons are resolved. If the key runs elsewhere, it is slashed."
 	}
 	return it
 }

@@ -36,8 +36,8 @@ var (
 		Alert: generalAlert, Runbook: "blocks-are-lost",
 		When: "the last block that was signed " +
 			"for a pod of a shared pool [was lost](../validators/shared-pools.md#results-of-a-pod)",
-		Notes: []string{"The item ends after an hour, " +
-			"with a good block of the pod or a new leader, or when the pod is paused or leaves."},
+		Notes: []string{"The item ends after an hour, when a block of the pod reaches the chain, " +
+			"when the leader changes, or when the pod is paused or leaves."},
 	}
 )
 
@@ -83,19 +83,20 @@ func faultItems(f *facts.Facts, pool string, m *fsmpb.PoolPod, r *shares.Results
 	}
 	if r.Failed && m.GetState() == fsmpb.PoolPod_STATE_READY {
 		add(PodFailed, "has stopped attesting",
-			"Its validator client answers, but had no attestation signed in a whole epoch.",
+			"Its validator client answers, but has not attested for a whole epoch.",
 			"Check that it reaches a synced beacon node, read its proxy's log, and repair it.")
 	}
 	if r.SkipsBlocks() {
 		add(PodSkipsDuties, "asks for no blocks",
-			fmt.Sprintf("Only other pods asked for the last %d blocks of its keys. Without them, these would be lost.",
+			fmt.Sprintf("Only other pods asked for the last %d blocks of its keys. "+
+				"Without those pods, the blocks would have been lost.",
 				r.SkippedBlocks),
 			"Check that its beacon node builds blocks and that its validator client supports this fork, and repair it.")
 	}
 	if r.KeysUnused > 0 {
 		add(PodSkipsDuties, "does not use all its keys",
 			"For several epochs, it has not attested with "+format.Plural(r.KeysUnused, "key")+
-				" with which other pods did.",
+				" that other pods attested with.",
 			"Read the logs of its validator client and its proxy, and repair or restart it.")
 	}
 	if r.SkipsSync() {
@@ -130,12 +131,13 @@ func lostBlockItem(p *fsmpb.Pod, r *shares.Results) Item {
 	it.Text = fmt.Sprintf("The chain lacks the block or the payload of %s signed for this pod, the last in slot %d.",
 		format.Plural(r.Lost.Count, "proposal"), r.Lost.LastSlot)
 	if r.GoesLast {
-		it.Text += " Another pod with the key now goes first, " +
-			"unless it asks more than 500 ms later or loses a block too."
+		it.Text += " Another pod with the same key now gets priority, " +
+			"unless it asks more than 500 ms later or also loses a block."
 	}
 	if r.Lost.Count > 1 {
 		it.Title = it.Object + " loses blocks"
-		it.Text += " This fault outlasts the item, until a block of the pod lands, or the pod is paused or replaced."
+		it.Text += " The fault remains after this item ends, until a block of the pod reaches the chain, " +
+			"or the pod is paused or replaced."
 	}
 	it.Action = "Check that its beacon node is synced and has peers, and that its builder delivers. " +
 		"Pause the pod until then, if the pool's other pods have no fault."

@@ -76,7 +76,7 @@ var proposalTexts = map[wire.MissReason]struct{ why, action string }{
 	wire.MissReasonLate:   {"It was signed, but published too late or not at all", adviceCheckPublishing},
 	wire.MissReasonOutage: {"The cluster had no leader", "Find the cause in the nodes' logs."},
 	wire.MissReasonChain: {
-		"The chain lacks all votes of that slot too", "Compare your beacon node with a block explorer.",
+		"The chain also lacks all votes of that slot", "Compare your beacon node with a block explorer.",
 	},
 	wire.MissReasonBuilder: {"Its builder did not deliver it", "Stop trusting that builder's promises of payment."},
 	wire.MissReasonUnknown: {"The reason is unknown", adviceCheckLogs},
@@ -153,7 +153,7 @@ func failingPoolItems(f *facts.Facts, inHour map[string]int, streaks map[string]
 			Scope:   scope.Pool(pool),
 			Title:   "Pool " + pool + " keeps losing its blocks",
 			Text:    which + " earned no fees: the chain lacks the block or its payload.",
-			Action:  "Find the reason of each in the list of duties. " + adviceCheckForkSupport,
+			Action:  "Look up the reason for each loss in the list of duties. " + adviceCheckForkSupport,
 			Command: "keysteward status --output wide",
 		})
 	}
@@ -194,7 +194,7 @@ func proposalItem(f *facts.Facts, c lossCause, failed []beacon.Proposal) Item {
 		if len(failed) == 1 {
 			return fmt.Sprintf("the %s of slot %d", noun, last.Slot)
 		}
-		return fmt.Sprintf("%d %ss for one reason, the last in slot %d", len(failed), noun, last.Slot)
+		return fmt.Sprintf("%d %ss for the same reason, the last in slot %d", len(failed), noun, last.Slot)
 	}
 	since := failed[len(failed)-1].At
 	it := holderItem(BlockMissed, holder, since, "missed "+which("block"))
@@ -217,7 +217,7 @@ func proposalItem(f *facts.Facts, c lossCause, failed []beacon.Proposal) Item {
 	}
 	it.Action = texts.action
 	if c.refusal == string(signer.WrongRecipient) {
-		it.Action = "Give the validator client and its beacon node the pool's fee recipient."
+		it.Action = "Configure the pool's fee recipient in the validator client and its beacon node."
 	}
 	it.Command = "keysteward keys show " + shell.Join(last.Pubkey)
 	return it

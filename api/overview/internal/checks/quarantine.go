@@ -48,7 +48,8 @@ func quarantineItem(a *fsmpb.Allocation) Item {
 		it.Action = "Restart the pod: its next request ends the quarantine. " +
 			"If it no longer runs, see the runbook: Restore a backup."
 	} else {
-		it.Action = "Stop the validator permanently, then confirm it. If it still runs, its keys are slashed."
+		it.Action = "Stop the validator permanently, then confirm that it is stopped. " +
+			"If it still runs, its keys are slashed."
 		it.Command = "keysteward release --confirm-stopped " +
 			shell.Join("--namespace", p.GetNamespace(), "--pod", p.GetName(), "--pod-uid", p.GetUid())
 	}

@@ -24,27 +24,28 @@ var (
 	CertificateAuthority = &Kind{
 		Code: "certificate-authority", Severity: critical, Area: wire.AreaCluster,
 		Alert: generalAlert, Runbook: "a-certificate-authority-is-unsuitable",
-		When: "a member's CAs are unsuitable: a caller's certificate can make a member, or a key usage is missing",
+		When: "a member's CAs are unsuitable: " +
+			"a caller's certificate would be accepted as a member's, or a key usage is missing",
 	}
 	MemberNetwork = &Kind{
 		Code: "member-network", Severity: critical, Area: wire.AreaCluster,
 		Alert: generalAlert, Runbook: "a-member-has-another-network",
-		When: "a member's flags name another network than the one to which the data belongs",
+		When: "a member's flags name a network that differs from the one recorded in the data",
 	}
 	MemberStarved = &Kind{
 		Code: "member-starved", Severity: warning, Area: wire.AreaCluster,
 		Alert: "KeystewardProcessorStarved", Runbook: "nodes-lack-processor-time",
-		When: "a member has waited for a processor over a quarter of the time for 30 seconds",
+		When: "for 30 seconds, a member has spent over a quarter of its time waiting for a processor",
 	}
 	MemberSlowDisk = &Kind{
 		Code: "member-slow-disk", Severity: warning, Area: wire.AreaCluster,
 		Alert: "KeystewardDiskSlow", Runbook: "a-disk-is-slow",
-		When: "a member's syncs have taken a fifth of the heartbeat timeout or more for 30 seconds",
+		When: "for 30 seconds, a member's disk syncs have taken at least a fifth of the heartbeat timeout",
 	}
 	MemberPeers = &Kind{
 		Code: "member-peers", Severity: warning, Area: wire.AreaCluster,
 		Alert: generalAlert, Runbook: remedyTable,
-		When: "in a cluster of several, neither a member's `--peers` nor their series has another member",
+		When: "the cluster has several members, but one member's `--peers` and their series name no other member",
 	}
 	MemberDisk = &Kind{
 		Code: "member-disk", Severity: warning, Area: wire.AreaCluster,
@@ -55,7 +56,7 @@ var (
 	MemberCheck = &Kind{
 		Code: "member-check", Severity: warning, Area: wire.AreaCluster,
 		Alert: "KeystewardNotReady", Runbook: remedyTable,
-		When: "a line of a member's `/readyz` that has no item of its own has failed for 30 seconds",
+		When: "a check in a member's `/readyz` has failed for 30 seconds, and no other item covers it",
 	}
 )
 
@@ -114,7 +115,7 @@ func readinessItem(m wire.MemberFigures, name, detail string) Item {
 			Title:   m.Name + " cannot use a key-encryption key",
 			Grace:   memberGrace,
 			Text:    withReason("It works, but needs a usable key when it restarts", detail),
-			Action:  "Make the key available again. Until then, restart no node and change no key.",
+			Action:  "Make the key available again. Until then, do not restart nodes or change keys.",
 			Command: "keysteward seal verify",
 		}
 	case facts.AuthoritiesCheck:
@@ -129,10 +130,10 @@ func readinessItem(m wire.MemberFigures, name, detail string) Item {
 	case node.NetworkCheck:
 		return Item{
 			Kind: MemberNetwork, Object: m.ID, Title: m.Name + " has the flags of another network",
-			Text: withReason("It signs, pays and hands out nothing", detail),
-			Action: "Restart it with the flags of the data's network. " +
-				"For another network, create a new cluster with empty volumes. " +
-				"Only if the record is wrong, correct it with keysteward cluster set-network.",
+			Text: withReason("It does not sign, pay or assign keys", detail),
+			Action: "Restart it with the flags of the network that the data belongs to. To use another network, " +
+				"create a new cluster with empty volumes. " +
+				"Only if the recorded network is wrong, correct it with keysteward cluster set-network.",
 		}
 	case facts.ChainCheck:
 		return learnedNetworkItem(m, detail)
@@ -145,13 +146,13 @@ func readinessItem(m wire.MemberFigures, name, detail string) Item {
 	case facts.DiskSpeedCheck:
 		return Item{
 			Kind: MemberSlowDisk, Object: m.ID, Title: m.Name + " has a slow disk", Grace: memberGrace,
-			Text:   withReason("Signatures and elections that need it are late", detail),
+			Text:   withReason("Signatures and elections that depend on it are delayed", detail),
 			Action: "Give it a faster volume, or move other work off its disk.",
 		}
 	case facts.PeersCheck:
 		return Item{
 			Kind: MemberPeers, Object: m.ID, Title: m.Name + " has an outdated --peers", Grace: electionGrace,
-			Text:   withReason("It could not find the cluster after the loss of its disk", detail),
+			Text:   withReason("If it lost its disk, it could not find the cluster again", detail),
 			Action: "Restart one member at a time, and only while the others are healthy.",
 		}
 	case facts.DiskCheck:
@@ -160,7 +161,8 @@ func readinessItem(m wire.MemberFigures, name, detail string) Item {
 			Object: m.ID,
 			Title:  m.Name + " has a disk problem",
 			Text:   withReason("It is not ready", detail),
-			Action: "Check the volume; if it is full, enlarge it or free space. Delete nothing in the data folder.",
+			Action: "Check the volume. If it is full, enlarge it or free up space. " +
+				"Do not delete anything in the data folder.",
 		}
 	}
 	return Item{
@@ -172,7 +174,7 @@ func readinessItem(m wire.MemberFigures, name, detail string) Item {
 func learnedNetworkItem(m wire.MemberFigures, detail string) Item {
 	return Item{
 		Kind: MemberNetwork, Object: m.ID, Title: m.Name + " has the parameters of another network",
-		Text: withReason("It signs, pays and hands out nothing", detail),
+		Text: withReason("It does not sign, pay or assign keys", detail),
 		Action: "If only the genesis time differs, restart it. Otherwise correct its beacon nodes, delete " +
 			"network.json in its data folder, and restart it. After a reset of the network, create a new cluster.",
 	}

@@ -33,19 +33,19 @@ var (
 	FeeRecipient = &Kind{
 		Code: "fee-recipient", Severity: critical, Area: wire.AreaKeys,
 		Alert: generalAlert, Runbook: "fees-go-to-another-address",
-		When: "a pod has asked for a signature with another " +
-			"[fee recipient](../validators/pools.md#fee-recipient) " +
-			"than its pool's within 15 minutes, and has not named the right one since",
+		When: "within the last 15 minutes, a pod has asked for a signature with a [fee " +
+			"recipient](../validators/pools.md#fee-recipient) that differs from its pool's, " +
+			"and has not used the right one since",
 		Notes: []string{
-			"A pod of a shared pool has one epoch to do so.",
-			"In the two epochs after a change of the address, that is only `signing-failed`.",
+			"A pod of a shared pool has one epoch to correct it.",
+			"In the two epochs after the address changes, this raises only `signing-failed`.",
 		},
 	}
 	AttestationRefused = &Kind{
 		Code: "attestation-refused", Severity: critical, Area: wire.AreaKeys, LosesDuties: true,
 		Alert: "KeystewardAttestationsUnconfirmed", Runbook: "attestations-are-not-confirmed",
-		When: "a pod asks for attestations that the " +
-			"[beacon nodes do not confirm](../validators/confirmation.md); until two epochs after the last refusal",
+		When: "a pod asks for attestations that the [beacon nodes do not confirm](../validators/confirmation.md); " +
+			"the item lasts until two epochs after the last refusal",
 	}
 )
 
@@ -86,14 +86,14 @@ func refusalItems(f *facts.Facts) (items []Item) {
 			it.Action = "The pool's fee recipient has just changed. Check that the validator client gets the new one."
 		} else if reason == signerreason.FeeRecipient {
 			it.Kind = FeeRecipient
-			it.Title = it.Object + " has another fee recipient than its pool"
+			it.Title = it.Object + " does not use its pool's fee recipient"
 			it.Action = "Correct the validator client's fee recipient. " +
-				"The fees of its blocks go to that address, or from Gloas on are lost."
+				"Until then, the fees of its blocks go to the wrong address, or from Gloas on are lost."
 		}
 		pool, _ := shares.PoolOfPod(f.View, &fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod, Uid: r.PodUID})
 		if reason == signerreason.FeeRecipient && fsm.FeeRecipientReverted(f.View.Pool(pool)) {
-			it.Action = "A restore gave the pool another fee recipient. " +
-				"Do not change the client before you have read keysteward restore status."
+			it.Action = "A restore changed the pool's fee recipient. " +
+				"Read keysteward restore status before you change the client."
 		}
 		if reason == signerreason.Unconfirmed {
 			it.Kind = AttestationRefused
@@ -196,17 +196,16 @@ func adviceOnSyncing(f *facts.Facts) string {
 	for _, r := range f.Signers() {
 		for _, v := range r.Views {
 			if v.Against {
-				return " Beacon node " + v.Host + " was against before it fell silent, " +
-					"and stays so until it agrees again. " +
-					"Start it and its execution client, and wait until they have caught up. " +
-					"If its logs show that it rejected no block, you " +
-					"can instead replace it in --beacon-api, and restart the members one by one."
+				return " Beacon node " + v.Host + " disputed the attestations before it stopped answering, " +
+					"and counts against them until it agrees again. Start it and its execution client, " +
+					"and wait until they have caught up. If its logs show that it rejected no block, " +
+					"you can instead replace it in --beacon-api, and restart the members one by one."
 			}
 			if v.State == beacon.ViewSyncing {
-				return " Beacon node " + v.Host + " counts as against while it or its execution " +
-					"client catches up, because one that rejects an invalid chain looks the same. " +
-					"Wait until it has caught up. If its logs show that it rejects no block, you " +
-					"can instead replace it in --beacon-api, and restart the members one by one."
+				return " Beacon node " + v.Host + " counts against the attestations while it or its execution client " +
+					"is syncing, because a node that rejects an invalid chain looks the same. " +
+					"Wait until it has caught up. If its logs show that it rejects no block, " +
+					"you can instead replace it in --beacon-api, and restart the members one by one."
 			}
 		}
 	}

@@ -16,7 +16,7 @@ import (
 var NetworkReset = &Kind{
 	Code: "network-reset", Severity: critical, Area: wire.AreaCluster,
 	Alert: generalAlert, Runbook: "the-network-was-reset",
-	When: "a beacon node of a custom network has the cluster's root and fork version, but another genesis time",
+	When: "a beacon node of a custom network has the cluster's root and fork version, but a different genesis time",
 }
 
 // resetDelay is how long a reset of the network (a new genesis) can have effects before the members
@@ -50,7 +50,7 @@ func resetItems(f *facts.Facts) []Item {
 	}
 	slices.Sort(answers)
 	it := Item{
-		Kind: NetworkReset, Title: "A beacon node has another genesis time",
+		Kind: NetworkReset, Title: "A beacon node has a different genesis time",
 		Text: fmt.Sprintf("The cluster has genesis time %d, but beacon node %s.",
 			expected, strings.Join(slices.Compact(answers), ", and ")),
 		Action: "If the network was reset, create a new cluster: " +
@@ -63,7 +63,7 @@ func resetItems(f *facts.Facts) []Item {
 		it.Scope = scope.Everyone()
 	}
 	if stops {
-		it.Text += " Members whose beacon nodes all differ sign, pay and hand out nothing."
+		it.Text += " A member does not sign, pay or assign keys if all its beacon nodes differ."
 	} else {
 		it.Text += " Such a beacon node is not used."
 	}
@@ -79,7 +79,7 @@ func findReset(f *causeFacts) explainer {
 		return nil
 	}
 	return f.exceptKeystores(explanation{
-		sentence: "The leader's beacon nodes have another genesis time, so the cluster signs and pays nothing.",
+		sentence: "The leader's beacon nodes have a different genesis time, so the cluster does not sign or pay.",
 		began:    own.Since.Add(-resetDelay), standIn: own,
 	})
 }

@@ -25,16 +25,16 @@ func restoreItems(f *facts.Facts) []Item {
 		Since: httpserver.Time(f.View.Meta().GetRestore().GetWallMs()),
 		Scope: scope.Everyone(),
 		Text:  "No keys are assigned, no deposits are made, and the remote signer signs nothing.",
-		Action: "Stop the old cluster and every validator with a keystore that the assignments " +
-			"do not list for it, then confirm. A key that signs in two places is slashed.",
+		Action: "Stop the old cluster, and every validator that has a keystore which the assignments do not list for " +
+			"it. Then confirm the restore. A key that signs in two places is slashed.",
 		Command: "keysteward restore status",
 	}
 	if f.Unused.Validators {
-		it.Action = "Stop the old cluster, then confirm."
-		it.Text = "Logical clouds do not change."
+		it.Action = "Stop the old cluster, then confirm the restore."
+		it.Text = "Logical clouds cannot be changed."
 	}
 	if f.Unused.Validators && f.Unused.Clouds {
-		it.Text = "The cluster has the state of a backup."
+		it.Text = "The cluster was restored from a backup."
 	}
 	return []Item{it}
 }

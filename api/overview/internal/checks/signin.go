@@ -14,10 +14,11 @@ import (
 var SignInFails = &Kind{
 	Code: "sign-in-fails", Severity: warning, Area: wire.AreaCluster,
 	Alert: "KeystewardSignInFails", Runbook: "people-cannot-sign-in",
-	When: "people cannot sign in with [OIDC](access.md#oidc) at some member, for a cause that is not theirs",
+	When: "people cannot sign in with [OIDC](access.md#oidc) at some member, " +
+		"because of the provider or the configuration",
 	Notes: []string{
 		"Each member reads the provider's configuration every 30 seconds. " +
-			"The other causes are found when a person signs in.",
+			"Other causes are detected only when a person signs in.",
 		"An error that the provider sends through the browser raises no item, because any caller can forge it.",
 	},
 }
@@ -34,8 +35,8 @@ var signInCauses = []signInCause{
 		action: "Check the provider, --oidc-issuer, and the members' route, proxy and --oidc-ca-file.",
 	},
 	{
-		cause: signinhealth.WrongIssuer, title: "the identity provider names another issuer",
-		action: "Set --oidc-issuer to exactly the issuer that the provider names, with or without its final slash.",
+		cause: signinhealth.WrongIssuer, title: "the identity provider reports a different issuer",
+		action: "Set --oidc-issuer to exactly the issuer that the provider reports, including any trailing slash.",
 	},
 	{
 		cause: signinhealth.ClientRejected, title: "the identity provider rejects the client secret",
@@ -53,10 +54,11 @@ var signInCauses = []signInCause{
 	{
 		cause: signinhealth.UserInfoFails, title: "the identity provider's UserInfo fails",
 		action: "Repair that endpoint or the members' route to it, " +
-			"or let the provider put addresses and groups into its ID tokens.",
+			"or configure the provider to include email addresses and groups in its ID tokens.",
 	},
 	{
-		cause: signinhealth.AddressSuspended, title: "an address is suspended, and the identity provider gives none",
+		cause: signinhealth.AddressSuspended, title: "an email address is suspended, " +
+			"and the identity provider returns no addresses",
 		action: "Repair the provider's UserInfo, and sign in once. If it never works, " +
 			"replace each suspended address: run keysteward people suspend --subject SUBJECT, " +
 			"then keysteward people resume ADDRESS.",
@@ -100,13 +102,13 @@ func (c signInCause) item(members []string, failures []signinhealth.Failure) Ite
 	last := slices.MaxFunc(failures, func(a, b signinhealth.Failure) int { return a.Last.Compare(b.Last) })
 	it := Item{
 		Kind: SignInFails, Title: "Sign-ins fail: " + c.title, Since: first.Since.Truncate(time.Second),
-		Text: "People whose session has ended get no new one from " + strings.Join(members, ", ") + ". " +
+		Text: "People whose session has ended cannot sign in again at " + strings.Join(members, ", ") + ". " +
 			"The last failure was at " + format.Time(last.Last) + ": " + strings.TrimSuffix(last.Detail, ".") + ".",
 		Action: c.action, Command: c.command,
 	}
 	needsSignIn := slices.ContainsFunc(failures, func(f signinhealth.Failure) bool { return !f.Checked })
 	if needsSignIn && c.cause != signinhealth.AddressSuspended {
-		it.Action += " Then sign in once, which ends this item."
+		it.Action += " Then sign in once to clear this item."
 	}
 	return it
 }

@@ -12,12 +12,12 @@ var (
 	ValidatorSlashed = &Kind{
 		Code: "validator-slashed", Severity: critical, Area: wire.AreaKeys,
 		Alert: "KeystewardValidatorSlashed", Runbook: remedyTable,
-		When: "a block has slashed a validator; until 24 hours after its key is retired",
+		When: "a block has slashed a validator; the item lasts until 24 hours after its key is retired",
 	}
 	KeyFrontRun = &Kind{
 		Code: "key-front-run", Severity: critical, Area: wire.AreaKeys,
 		Alert: generalAlert, Runbook: "a-deposit-was-front-run",
-		When: "another party took the deposit of a new key within 24 hours",
+		When: "another party front-ran the deposit of a new key within the last 24 hours",
 	}
 )
 
@@ -41,14 +41,14 @@ func slashedItems(f *facts.Facts) (items []Item) {
 			Action:  slashedAction,
 			Command: "keysteward keys show " + key,
 			Text: "Key " + key + " is " + k.GetValidatorStatus() +
-				" on the beacon chain. It is retired when that is final.",
+				" on the beacon chain. The key is retired once the slashing is finalized.",
 		})
 	}
 	return items
 }
 
 const frontRunAction = "Another party had the key's secret, and probably has the seed. " +
-	"Find out who before you pay for more keys of this seed."
+	"Find out who that is before you pay for more keys of this seed."
 
 var retiredKeys = Check{Kinds: []*Kind{ValidatorSlashed, KeyFrontRun}, Find: retirementItems}
 

@@ -19,9 +19,9 @@ var SourceNotJustified = &Kind{
 		"[source that moved or restored keys need](../validators/validators.md#when-the-chain-does-not-justify), " +
 		"or below the [source in new files for keystores](../validators/validators.md#in-the-file-for-keystores)",
 	Notes: []string{
-		"There is one item for each pool. It [stands for](#items-and-their-causes) " +
-			"those about a pod or pool only if all its keys wait.",
-		"One more is about all pods with keystores, and stands for no other.",
+		"There is one item for each pool. It [stands for](#items-and-their-causes) the items about a pod or pool " +
+			"only if all keys of that pod or pool wait.",
+		"A separate item covers all pods with keystores, and stands for no other item.",
 	},
 }
 
@@ -38,7 +38,7 @@ func sourceWaitItems(f *facts.Facts) (items []Item) {
 		}
 		items = append(items, Item{
 			Kind: SourceNotJustified, Scope: scope.Pool(name).AlsoFor(pods...),
-			Title: "Keys of pool " + name + " cannot attest while the chain justifies nothing",
+			Title: "Keys of pool " + name + " cannot attest until the chain justifies an epoch",
 			Text:  p.Text(), Action: p.Advice(), Command: p.Command(),
 		})
 	}
@@ -76,6 +76,6 @@ func waitSentence(n facts.WaitCount, object string) string {
 	if n.Waiting == 1 {
 		verb = "waits"
 	}
-	return fmt.Sprintf("%d of the %s's %s %s for the chain to justify an epoch, which no pod can change.",
+	return fmt.Sprintf("%d of the %s's %s %s for the chain to justify an epoch. Changing the pod does not help.",
 		n.Waiting, owner, format.Plural(n.All, "key"), verb)
 }

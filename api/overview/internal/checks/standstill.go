@@ -12,8 +12,8 @@ import (
 var ChainWithoutBlocks = &Kind{
 	Code: "chain-without-blocks", Severity: warning, Area: wire.AreaKeys,
 	Alert: generalAlert, Runbook: "the-chain-has-no-blocks",
-	When: "a custom network has no recent blocks while " +
-		"keys wait for a check or because of a restore, or it has none an epoch after genesis",
+	When: "a custom network has no blocks an epoch after genesis, " +
+		"or has no recent blocks while keys wait for a check or because of a restore",
 }
 
 // epochsAfterRestore is how long the remote signer may still refuse duties after a restore was
@@ -34,7 +34,7 @@ func standstillItems(f *facts.Facts) []Item {
 		return nil
 	}
 	const adviceCompareNodes = "Compare with another beacon node, because yours may be stuck. " +
-		"If the blocks must come from these keys, make sure that no other validator has them: " +
+		"If the chain needs these keys to produce blocks, make sure that no other validator has them: " +
 		"a key that signs in two places is slashed. Then "
 	it := Item{
 		Kind: ChainWithoutBlocks, Scope: scope.Everyone(), Title: "The chain has no blocks",
@@ -54,9 +54,8 @@ func standstillItems(f *facts.Facts) []Item {
 		it.Action = adviceCompareNodes + "repeat keysteward keys confirm-stopped with --without-chain-check."
 	case f.Standstill.Head > 0:
 		it.Text = withReason("The restore was just confirmed", f.Standstill.String())
-		it.Action = "If the blocks must come from this cluster's keys, wait: " +
-			"they sign within three epochs of the confirmation. " +
-			"Otherwise compare with another beacon node, because yours may be stuck."
+		it.Action = "If the chain needs this cluster's keys to produce blocks, wait: they sign within three epochs " +
+			"of the confirmation. Otherwise compare with another beacon node, because yours may be stuck."
 	}
 	return []Item{it}
 }

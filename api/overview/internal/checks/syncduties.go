@@ -41,7 +41,7 @@ func syncItem(f *facts.Facts, g beacon.Group) Item {
 	}
 	it.Text += "."
 	if k := f.View.Key(pubkey[:]); fsm.HasExited(k) && k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED {
-		it.Text += " The named key's validator has exited, but still serves in the committee."
+		it.Text += " That key's validator has exited, but still serves in the committee."
 		it.Action = exitedSyncAdvice(f.View, k) + " Prysm 7.1.6 sends no messages for an " +
 			"exited validator: use another client, or accept the penalties until the duty ends. " +
 			"Retiring the key does not end them."

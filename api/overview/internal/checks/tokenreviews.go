@@ -44,7 +44,7 @@ func reviewItems(f *facts.Facts) []Item {
 	if len(o.withoutKeys) > 0 {
 		text += " Tokens that were not reviewed earlier already get no signatures from " +
 			strings.Join(o.withoutKeys, ", ") +
-			", for lack of the public keys of Kubernetes."
+			", because Kubernetes' public keys are not available there."
 	}
 	if len(o.failures) < o.reachable {
 		text += " The other members report no failure."
@@ -55,8 +55,8 @@ func reviewItems(f *facts.Facts) []Item {
 		Scope: scope.Everyone(),
 		Age:   o.lasted,
 		Text:  text,
-		Action: "Repair the Kubernetes API server, or the members' connection, credential " +
-			"and permission to create tokenreviews. Until then, restart no member and no pod.",
+		Action: "Repair the Kubernetes API server, or the members' connection, " +
+			"credential and permission to create tokenreviews. Until then, do not restart members or pods.",
 	}}
 }
 
@@ -97,7 +97,7 @@ func (o reviewOutage) consequence(now time.Time) string {
 	const condition = "If Kubernetes cannot renew tokens either, "
 	switch {
 	case o.firstExpiry.IsZero():
-		return condition + "pods that use the remote signer or leases stop signing when theirs expire."
+		return condition + "pods that use the remote signer or leases stop signing when their tokens expire."
 	case o.hasExpired(now):
 		return condition + "pods already miss their duties: the first token expired at " +
 			format.Time(o.firstExpiry) + "."

@@ -18,7 +18,7 @@ var (
 	TokenExpiring = &Kind{
 		Code: "token-expiring", Severity: warning, Area: wire.AreaCluster,
 		Alert: "KeystewardTokenEnds", Runbook: "a-token-expires",
-		When: "a pod's token, or another one in use, " +
+		When: "a pod's token, or any other token in use, " +
 			"is in the [last sixth of its life](access.md#expiry) or has expired",
 	}
 	TokenExpired = &Kind{
@@ -89,7 +89,7 @@ func (g tokenGroup) item(now time.Time) Item {
 	case first.Caller.Pod != nil:
 		it.Text += " A pod cannot sign without a valid token."
 	default:
-		it.Text += " It was in use lately."
+		it.Text += " It was used recently."
 	}
 	return it
 }
@@ -127,8 +127,9 @@ func (g tokenGroup) action() string {
 		return "Change its expiry in the file of --token-hashes on every node, " +
 			"or remove it there if it is no longer needed."
 	}
-	return g.singularOrPlural("Extend it: its holder needs no change. If it is no longer needed, revoke it.",
-		"Extend them: their holders need no change. Revoke those that are no longer needed.")
+	return g.singularOrPlural("Extend the token; its holder does not need to change anything. "+
+		"If it is no longer needed, revoke it.",
+		"Extend the tokens; their holders do not need to change anything. Revoke those that are no longer needed.")
 }
 
 // command returns the CLI command that extends the group's tokens. It returns "" if the tokens are

@@ -19,7 +19,7 @@ var (
 	MemberUndialable = &Kind{
 		Code: "member-undialable", Severity: warning, Area: wire.AreaCluster,
 		Alert: "KeystewardMemberUndialable", Runbook: "a-member-cannot-be-dialed",
-		When: "a member reaches another one, which cannot connect to it, " +
+		When: "a member can connect to another one but not the reverse, " +
 			"or two running voters have not reached each other for 30 seconds",
 	}
 )
@@ -55,7 +55,7 @@ func unreachableItem(f *facts.Facts, m wire.MemberFigures) Item {
 	if n := f.Cluster.FailureTolerance; f.Cluster.Leader == "" {
 		it.Text = "It cannot help to elect a leader."
 		it.Action = "Start the node, or repair its network. " +
-			"If it has a new address, restart the others with that in --peers."
+			"If it has a new address, restart the other nodes with that address in --peers."
 	} else if n > 0 {
 		it.Text = "The cluster can lose " + format.Plural(n, "more node") + "."
 	}
@@ -64,13 +64,14 @@ func unreachableItem(f *facts.Facts, m wire.MemberFigures) Item {
 
 func lostDiskItem(m wire.MemberFigures) Item {
 	return Item{
-		Kind:    MemberUnreachable,
-		Object:  m.ID,
-		Title:   m.Name + " has lost its disk",
-		Since:   m.Heard,
-		Grace:   electionGrace,
-		Text:    "It runs with an empty data folder, and cannot vote until a leader has added it again.",
-		Action:  `If its volume is only unmounted, put it back. Otherwise see "A disk is lost" in docs/runbook.md.`,
+		Kind:   MemberUnreachable,
+		Object: m.ID,
+		Title:  m.Name + " has lost its disk",
+		Since:  m.Heard,
+		Grace:  electionGrace,
+		Text:   "It runs with an empty data folder, and cannot vote until a leader has added it again.",
+		Action: "If its volume is only unmounted, mount it again. " +
+			"Otherwise see \"A disk is lost\" in docs/runbook.md.",
 		Command: clusterStatusCommand,
 	}
 }
@@ -97,8 +98,8 @@ func undialableItem(m wire.MemberFigures, by []string) Item {
 		Object:  m.ID,
 		Title:   m.Name + " runs, but cannot be dialed",
 		Command: clusterStatusCommand,
-		Text: "Connections to it fail from " + strings.Join(by, ", ") + ", although it runs. " +
-			"Members must dial each other to elect a leader, to replicate and to sign.",
+		Text: "Connections to it fail from " + strings.Join(by, ", ") + ", although it runs. Members must connect to " +
+			"each other to elect a leader, to replicate and to sign.",
 		Action: "Check the firewalls and network policies for its Raft port, " +
 			"and the address and certificate of its name.",
 	}

@@ -35,11 +35,11 @@ func waitingPodItem(r *fsmpb.Request) Item {
 	it := podItem(PodWaiting, r.GetPod(), httpserver.Time(r.GetSinceWallMs()))
 	it.Title = it.Object + " waits for keys"
 	it.Text = fmt.Sprintf("Keys ready: %d of %d.", r.GetReady(), r.GetWant())
-	it.Action = "Check why deposits wait."
+	it.Action = "Check why deposits are waiting."
 	it.Command = depositsListCommand
 	if r.GetBlocked() {
 		it.Text = "An earlier pod of this name may still sign with its keys."
-		it.Action = "Check what ends their quarantine."
+		it.Action = "Check what the quarantine of those keys is waiting for."
 		it.Command = "keysteward assignments"
 	}
 	return it

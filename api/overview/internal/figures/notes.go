@@ -38,12 +38,13 @@ func poolNotes(f *facts.Facts, pools []wire.Pool) (notes []string) {
 		}
 	}
 	note(hasZeroCap, "Pools with builders whose maxExecutionPaymentGwei is 0",
-		"Their promised payments do not count, so a relay that promises its whole bid never wins.")
+		"Promised payments of these builders do not count, "+
+			"so a bid that consists only of a promised payment never wins.")
 	if f.Gloas.At.After(f.At) {
 		note(hasEmptyBuilders, "Pools with an empty list of builders",
 			"Prysm does not register their keys with MEV-Boost, even before Gloas.")
 	}
-	note(hasWarnings, "Pools with settings that can be mistakes", "Run keysteward pools get NAME to see them.")
+	note(hasWarnings, "Pools with settings that may be mistakes", "Run keysteward pools get NAME to see them.")
 	note(hasLostBlock, "Pools with a pod whose last block was lost",
 		"Run keysteward pools get NAME before you stop another pod.")
 	return notes
@@ -77,7 +78,7 @@ func gloasNotes(f *facts.Facts, items *checks.List, c *access.Caller) (notes []s
 	}
 	if len(pods) > 0 {
 		notes = append(notes,
-			"Pods whose validator client's schedule cannot be read, and is unchecked: "+checks.FirstNames(pods)+
+			"Pods whose validator client's fork schedule cannot be read: "+checks.FirstNames(pods)+
 				". Make sure that the client's release notes name Gloas on "+
 				f.Gloas.At.Format(checks.ForkTimeLayout)+".")
 	}

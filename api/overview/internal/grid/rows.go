@@ -129,7 +129,7 @@ func describeRow(r *wire.EpochRow, first int64) {
 	add(wire.EpochStateUnknown, "not known")
 	r.Summary = "Last " + format.Plural(len(r.Cells), "epoch") + ": " + strings.Join(parts, ", ") + "."
 	if slices.ContainsFunc(r.Cells, func(c wire.EpochCell) bool { return c.Forgotten }) {
-		r.Summary += " This node has restarted, and does not know all earlier epochs."
+		r.Summary += " This node has restarted, and has no data for some earlier epochs."
 	}
 	if blocks+lost > 0 {
 		r.Summary += fmt.Sprintf(" Blocks: %d proposed, %d lost.", blocks, lost)

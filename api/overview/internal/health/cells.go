@@ -46,5 +46,5 @@ func lossSentence(c wire.EpochCell, epoch int64, inRow int) string {
 	case c.Source == wire.EpochSourceSigned:
 		return fmt.Sprintf("No attestation was signed for its validator in epoch %d.", epoch)
 	}
-	return fmt.Sprintf("Its validator missed epoch %d, which can be chance.", epoch)
+	return fmt.Sprintf("Its validator missed epoch %d, which can happen by chance.", epoch)
 }

@@ -188,7 +188,7 @@ func (e *Evaluator) sharingPodHealth(m *fsmpb.PoolPod, ofKeys wire.Health) wire.
 		return wire.Health{
 			State:  wire.HealthStateWaiting,
 			Since:  changed,
-			Reason: "It is leaving, once other pods serve its keys.",
+			Reason: "It will leave once other pods serve its keys.",
 		}
 	case record.Failed, m.GetWork() == fsmpb.PoolPod_WORK_FAILED && !isNew:
 		return wire.Health{State: wire.HealthStateFailing, Reason: "Its validator client answers, but does not attest."}
@@ -202,9 +202,9 @@ func (e *Evaluator) sharingPodHealth(m *fsmpb.PoolPod, ofKeys wire.Health) wire.
 	case ofKeys.State != wire.HealthStateWorking, works:
 		return ofKeys
 	case isNew:
-		return wire.Health{State: wire.HealthStateWaiting, Reason: "It is ready, and has yet to attest."}
+		return wire.Health{State: wire.HealthStateWaiting, Reason: "It is ready, but has not attested yet."}
 	}
-	return wire.Health{State: wire.HealthStateUnknown, Reason: "It is ready, but no attestation of it is known."}
+	return wire.Health{State: wire.HealthStateUnknown, Reason: "It is ready, but is not known to have attested."}
 }
 
 // podObjects returns one object for each pod name. The part with the worst health represents the

@@ -84,7 +84,7 @@ var outcomePhrases = [facts.NumOutcomes][2]string{
 	facts.OutcomePaused:      {"is paused", "are paused"},
 	facts.OutcomeNeverSigned: {"has never attested", "have never attested"},
 	facts.OutcomeUnseen:      {"has no known results", "have no known results"},
-	facts.OutcomeStarting:    {"has yet to attest", "have yet to attest"},
+	facts.OutcomeStarting:    {"has not attested yet", "have not attested yet"},
 	facts.OutcomeNotActive:   {"waits for activation", "wait for activation"},
 	facts.OutcomeExited:      {"has exited", "have exited"},
 }

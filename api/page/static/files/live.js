@@ -117,7 +117,7 @@ function showSilence(silent) {
     find("#announce").textContent = headline;
   }
   if (!silent && shown) find("#announce").textContent = "";
-  banner.querySelector("p").textContent = refusal ?? "The cluster may still work, but everything below is old. The page keeps trying.";
+  banner.querySelector("p").textContent = refusal ?? "The cluster may still work, but the data below is outdated. The page keeps trying to reconnect.";
   for (const link of banner.querySelectorAll("a")) link.search = location.search;
   showTitle();
 }
