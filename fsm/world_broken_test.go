@@ -82,7 +82,11 @@ var brokenRules = map[string]brokenRule{
 	"erasures carry over":             {"restore_rewind.go", "w.carryErasures(backup, old)", ""},
 	"a later import keeps its secret": {"restore_erasures.go", "importedAgain := ", "importedAgain := false && "},
 	"erased imports are named":        {"restore_blocks.go", "IsErased(saved) ||", ""},
-	"staked keys are not erased":      {"key_erase.go", "case IsErased(k), IsWithdrawn(k):", `case k.GetRetiredReason() != "":`},
+	"staked keys are not erased": {
+		"key_erase.go",
+		"case IsErased(k), IsWithdrawn(k):",
+		`case k.GetRetiredReason() != "":`,
+	},
 
 	"outsiders keep the record": {"signing_justified.go", ", v.OutsideSource(pubkey))", ")"},
 	"returned keys keep it too": {"signing_justified.go", " || h.GetWasOutside()", ""},

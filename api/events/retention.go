@@ -11,14 +11,14 @@ import (
 
 // RetentionNote says how far the audit log reaches back, for a cluster without audit files.
 func RetentionNote(view *fsm.View, now time.Time) string {
+	const advice = "To keep all records, start the servers with --audit-file."
 	note := fmt.Sprintf("No member writes an audit file, and the cluster keeps only the newest %d audit records.",
 		cmp.Or(view.Meta().GetAuditKept(), fsm.AuditKept))
 	for oldest := range view.Audit(0) {
 		age := now.Sub(time.UnixMilli(oldest.GetWallMs()))
-		note += fmt.Sprintf(" The oldest record is %s old (%s).", ageText(age), recordTime(oldest))
-		break
+		return fmt.Sprintf("%s The oldest record is %s old (%s). %s", note, ageText(age), recordTime(oldest), advice)
 	}
-	return note + " To keep all records, start the servers with --audit-file."
+	return note + " " + advice
 }
 
 func ageText(age time.Duration) string {

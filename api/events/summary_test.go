@@ -21,8 +21,10 @@ func TestSummarySaysWhatHappened(t *testing.T) {
 			"signer"},
 		{"signing.pause", "all", "a, UID b", "Signing was paused for all keys", "a, UID b"},
 		{"project.create", "{keys}", "", "Project {keys} was created", ""},
-		{"pool.revert", "a", "fee recipient 0x01, was none", "A restore changed the addresses of pool a",
-			"fee recipient 0x01, was none"},
+		{
+			"pool.revert", "a", "fee recipient 0x01, was none", "A restore changed the addresses of pool a",
+			"fee recipient 0x01, was none",
+		},
 		{"future.action", "x", "y", "future.action: x", "y"},
 	} {
 		r := record{Audit: &fsmpb.Audit{

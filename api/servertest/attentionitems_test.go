@@ -27,6 +27,8 @@ const (
 
 // TestAttentionItemsAsRecorded compares what each caller sees in [attentionScenes] with the files
 // in [recordFolder].
+//
+//nolint:tparallel // each scene calls Parallel
 func TestAttentionItemsAsRecorded(t *testing.T) {
 	t.Parallel()
 	t.Cleanup(func() { checkEveryKindIsRecorded(t) })

@@ -133,21 +133,23 @@ func (r *attentionRecord) viewOf(h *harness, caller string) string {
 	o := read[wire.Overview](h.T, askAs(h, caller, "/v1/overview"))
 	require.Equal(h, read[wire.Attention](h.T, askAs(h, caller, "/v1/attention")), o.Attention, caller)
 	verdict := o.Verdict()
-	view := fmt.Sprintf("    %s %q:%s\n", verdictLevels[verdict.Level], verdict.Concern, r.list(o.Attention.Items))
+	var view strings.Builder
+	fmt.Fprintf(&view, "    %s %q:%s\n", verdictLevels[verdict.Level], verdict.Concern, r.list(o.Attention.Items))
 	for _, object := range read[wire.HealthList](h.T, askAs(h, caller, "/v1/health")).Objects {
 		if health := object.Health; len(health.Items) > 0 {
 			name := strings.TrimPrefix(object.Namespace+"/"+object.Name, "/")
-			view += fmt.Sprintf("    %s %s is %s:%s\n", object.Kind, name, health.State, r.list(health.Items))
+			fmt.Fprintf(&view, "    %s %s is %s:%s\n", object.Kind, name, health.State, r.list(health.Items))
 		}
 	}
-	return view
+	return view.String()
 }
 
-func (r *attentionRecord) list(items []wire.AttentionItem) (labels string) {
+func (r *attentionRecord) list(items []wire.AttentionItem) string {
+	var labels strings.Builder
 	for _, it := range items {
-		labels += " " + r.describe(it, "")
+		labels.WriteString(" " + r.describe(it, ""))
 	}
-	return cmp.Or(labels, " no items")
+	return cmp.Or(labels.String(), " no items")
 }
 
 var (

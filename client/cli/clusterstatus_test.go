@@ -72,7 +72,10 @@ func TestClusterStatusShowsHealth(t *testing.T) {
 			},
 		},
 		"only a follower is reachable": {
-			"n1", [3]wire.Node{unknown, unknown, unknown}, [3]string{ready}, ExitOK,
+			"n1",
+			[3]wire.Node{unknown, unknown, unknown},
+			[3]string{ready},
+			ExitOK,
 			[]string{"according to a follower"},
 		},
 	} {

@@ -30,7 +30,9 @@ type Sources struct {
 
 // SignInService finds out why people cannot sign in at this node.
 type SignInService interface {
+	// Check brings the record of Health up to date.
 	Check(ctx context.Context, v *fsm.View)
+	// Health returns the record of what has failed.
 	Health() *signinhealth.Record
 }
 

@@ -19,7 +19,7 @@ const (
 	// change. An attention item that is triggered only by the passage of time can therefore appear
 	// up to scanLifetime late.
 	scanLifetime = 10 * time.Second
-	// RowsWithoutReuse, reusePerRow and rowsPerItem bound the share of CPU time that scans take:
+	// RowsWithoutReuse and the next two constants bound the share of CPU time that scans take:
 	// the result is reused for a minimum time even if the state changes. That time grows with the
 	// number of scanned records (rows). The first RowsWithoutReuse records add nothing, and each
 	// further record adds reusePerRow. Each item that comes from the scan counts as rowsPerItem
