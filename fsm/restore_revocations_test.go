@@ -241,7 +241,7 @@ func TestPoolIsDisputedUntilItIsApplied(t *testing.T) {
 	require.True(t, proto.Equal(backup.Pool("a"), r.View().Pool("a")))
 }
 
-func TestRestoreRevokesNoTokenThatAnOlderStateLacks(t *testing.T) {
+func TestRestoreKeepsRevokedTokensRevokedAndNoOthers(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	older := r.View()

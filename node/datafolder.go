@@ -87,7 +87,7 @@ func (n *Node) StopAsCopy(recorded string) {
 	n.fail(datadir.WithNextStep(
 		fmt.Errorf("%w: another process runs as %s at %s", ErrOutdatedCopy, n.ID(), recorded)))
 	if err := n.folder.MarkOutdated(); err != nil {
-		n.log.Error("cannot mark data folder as an outdated copy: make sure that it never starts again",
+		n.log.Error("cannot mark data folder as an outdated copy: never start a node from it again",
 			"folder", n.cfg.DataDir, "error", err)
 	}
 }

@@ -146,7 +146,7 @@ func (d *decoder) refuse(rest []byte) error {
 	case d.unit > 1:
 		reason = fmt.Sprintf("it has a UTF-%d byte-order mark, but its content has another encoding", 8*d.unit)
 	case bytes.IndexByte(rest, 0) >= 0:
-		reason = "perhaps it is binary, or UTF-32 or UTF-16 without a byte-order mark"
+		reason = "it may be a binary file, or UTF-32 or UTF-16 without a byte-order mark"
 	}
 	return fmt.Errorf("%w (line %d): %s: save it as UTF-8", ErrEncoding, d.lines+1, reason)
 }

@@ -24,7 +24,7 @@ type metrics struct {
 var (
 	descWatched = gauge.Desc("pods_followed", "Pods that this node watches.")
 	descUp      = gauge.Desc("pod_watch_up",
-		"1 while the pod watch works, 0 otherwise; the label code has the reason.", "code")
+		"1 if the pod watch is working, 0 otherwise. The label 'code' gives the reason.", "code")
 	descAge = gauge.Desc("pod_watch_age_seconds",
 		"Time since the last event of the pod watch or the node watch, whichever is longer.")
 	descUnwatched   = gauge.Desc("pods_not_followed", "Pods holding keys in unwatched namespaces.")

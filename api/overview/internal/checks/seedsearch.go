@@ -32,7 +32,7 @@ func unsearchedItems(f *facts.Facts) []Item {
 		Kind: SeedUnsearched, Title: "The seed was not searched for deposits", Grace: searchGrace,
 		Text: "The cluster has no validator keys. If the mnemonic was used before, " +
 			"its validators with a deposit cannot be found without an execution client.",
-		Action: "Import your keystores, or set --execution-rpc on the servers, which also works with --deposits off.",
+		Action: "Import your keystores, or set --execution-rpc on the servers. You can keep --deposits off.",
 	}}
 }
 

@@ -45,7 +45,7 @@ func standstillItems(f *facts.Facts) []Item {
 	}
 	switch {
 	case f.View.RestoreOpen():
-		it.Text = withReason("The restore cannot be checked for keys that sign elsewhere", f.Standstill.String())
+		it.Text = withReason("Cannot check whether the restored keys are signing elsewhere", f.Standstill.String())
 		it.Action = adviceCompareNodes + "run keysteward restore confirm with --without-chain-check."
 	case f.UncheckedKeys > 0:
 		it.Text = withReason(

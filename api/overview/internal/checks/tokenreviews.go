@@ -55,8 +55,8 @@ func reviewItems(f *facts.Facts) []Item {
 		Scope: scope.Everyone(),
 		Age:   o.lasted,
 		Text:  text,
-		Action: "Repair the Kubernetes API server, or the members' connection, " +
-			"credential and permission to create tokenreviews. Until then, do not restart members or pods.",
+		Action: "Check that the Kubernetes API server is up, and that the members can reach it, authenticate and " +
+			"create tokenreviews. Do not restart members or pods until this is fixed.",
 	}}
 }
 
