@@ -6862,7 +6862,7 @@ components:
       type: object
       additionalProperties: false
       required: [id, seq, at, area, action, title, object]
-      description: "An audit record, without hash, addresses and credentials."
+      description: "An audit record, without hash and addresses."
       properties:
         id: {type: string, description: "For Last-Event-ID."}
         seq: {type: integer, format: int64, description: "Sequence number of the audit record."}
@@ -6875,6 +6875,7 @@ components:
         object: {type: string}
         detail: {type: string}
         by: {type: string, description: "Name of the caller or controller, or `leader` and the name of that member."}
+        credential: {type: string, description: "How the caller authenticated, such as `token 1f0c35a2b4d68e97`, because several credentials can have one name. Only callers who may read audit records get the IDs of other credentials than stored tokens. Absent for pods and controllers, and before 0.11.0."}
         refused: {type: string, description: "Code of the refusal; absent for a change."}
     EventList:
       type: object

@@ -97,12 +97,11 @@ func (w *entryTxn) recordMove(k *fsmpb.Key, to uint32) {
 	if isRestoring := w.replacement != nil; !isRestoring && !IsUnplaced(k) {
 		w.countGraveChange(graveKeyMove)
 	}
-	w.recordKey(auditaction.KeyMove, k.GetPubkey(), detail.String())
+	w.record(auditaction.KeyMove, hexName(k.GetPubkey()), detail.String())
 }
 
 // recordExport records and counts that a key's secret leaves the cluster. A repeated export counts
-// again, because it can have another recipient. Each key gets its own record, which must name the
-// key even after a restore has given its ordinal to another.
+// again, because it can have another recipient.
 func (w *entryTxn) recordExport(k *fsmpb.Key, id string) {
 	detail := audit.Export{ID: id}
 	if w.follows(graveChangesAreTold) {

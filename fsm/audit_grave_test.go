@@ -130,8 +130,7 @@ func TestGraveChangeOfAKey(t *testing.T) {
 		r.ok(&fsmpb.MoveKeys{Pool: "a", Pubkeys: keys})
 		r.ok(&fsmpb.MoveKeys{Pool: "a", Pubkeys: keys})
 	})
-	require.Equal(t, "2 keys: default to a; fee recipient "+two+", was none; ordinals 1-2",
-		r.newestDetailOf("key.move"))
+	require.Equal(t, "default to a; fee recipient "+two+", was none", r.newestDetailOf("key.move"))
 
 	r.requireCounted(graveCounts{"key-export": 1}, func() {
 		r.ok(&fsmpb.ExportKeys{Pubkeys: keys[:1], ExportId: "e", Force: true})

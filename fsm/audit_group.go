@@ -9,9 +9,9 @@ import (
 )
 
 // The audit log keeps a fixed number of records, so a command that wrote one for each of its keys
-// would let any operator push all others out. The records about keys and about paused pods are
-// therefore held back, and those with the same action and text are written as one. These invariants
-// hold:
+// would let any operator push all others out. The records of pauses and exits, which a caller with
+// limits can repeat for many keys, are therefore held back, and those with the same action and text
+// are written as one. These invariants hold:
 //
 //   - Held records are written before any other record, and before their command ends.
 //   - The records of each key or pod keep their order.
@@ -67,8 +67,8 @@ func (h *heldRecords) join(kind groupKind, subject, object, detail string) *reco
 
 func (w *entryTxn) groupsRecords() bool { return w.follows(likeRecordsAreGrouped) && w.isAudited() }
 
-// recordKey records a change of one key, which the state must have. Use it wherever a command can
-// change many keys alike.
+// recordKey records a change of one key, which the state must have. Use it only for what a caller
+// with limits can repeat for many keys, because a list is harder to read than a public key.
 func (w *entryTxn) recordKey(action auditaction.Action, pubkey []byte, detail string) {
 	object := objectForKey(action, pubkey)
 	if !w.groupsRecords() {

@@ -40,10 +40,7 @@ func TestCommandOnManyKeysWritesFewRecords(t *testing.T) {
 				&fsmpb.AllowExits_Exit{Pubkey: key, Detail: audit.Exit(uint64(i), 7, false)})
 		}
 	}
-	require.Equal(t, "2000 keys; ordinals 1-2000", r.recordsOf(imports)[0].GetDetail())
-	r.ok(&fsmpb.PutPool{Name: "other", Settings: &fsmpb.PoolSettings{
-		External: true, AmountGwei: 32e9, WithdrawalAddress: bytes.Repeat([]byte{1}, 20),
-	}})
+	r.ok(imports)
 	reason := strings.Repeat("x", maxStoredText)
 	wantActions := []string{"key.import"}
 	for _, step := range []struct {
@@ -53,8 +50,6 @@ func TestCommandOnManyKeysWritesFewRecords(t *testing.T) {
 		{&fsmpb.PauseSigning{Targets: targets, Reason: reason}, "signing.pause", reason},
 		{&fsmpb.ResumeSigning{Targets: targets}, "signing.resume", ""},
 		{exits, "key.exit", "from epoch 7, signed only"},
-		{&fsmpb.MoveKeys{Pubkeys: keys, Pool: "other"}, "key.move", "default to other"},
-		{&fsmpb.RetireKeys{Pubkeys: keys, Reason: RetiredExited, Detail: "x"}, "key.retire", "exited: x"},
 	} {
 		records := r.recordsOf(step.command)
 		require.LessOrEqual(t, len(records), 5, step.action)
@@ -79,16 +74,27 @@ func TestCommandOnManyKeysWritesFewRecords(t *testing.T) {
 	require.Equal(t, wantActions[:1], actionsOf(pubkey(1001)))
 }
 
-func TestQuarantinesThatEndTogetherShareARecord(t *testing.T) {
+func TestImportMoveAndRetirementNameEachKey(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	for _, key := range pubkeys(1000, 3) {
-		r.ok(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: key, Sealed: ciphertextUnder(1, "secret")}}})
-		r.ok(&fsmpb.ConfirmStopped{Pubkey: key, Fence: r.View().Key(key).GetFence(), Proof: proof(), WaitMs: 500})
+	r.ok(&fsmpb.PutPool{Name: "other", Settings: &fsmpb.PoolSettings{
+		External: true, AmountGwei: 32e9, WithdrawalAddress: bytes.Repeat([]byte{1}, 20),
+	}})
+	keys := pubkeys(1000, 3)
+	imports := &fsmpb.ImportKeys{}
+	for _, key := range keys {
+		imports.Keys = append(imports.Keys, &fsmpb.ImportedKey{Pubkey: key, Sealed: ciphertextUnder(1, "secret")})
 	}
-	records := r.recordsOf(&fsmpb.Tick{ElapsedMs: 1000})
-	require.Len(t, records, 1)
-	require.Equal(t, "key.free 3 keys; ordinals 1-3", records[0].GetAction()+" "+records[0].GetDetail())
+	for _, body := range []proto.Message{
+		imports,
+		&fsmpb.MoveKeys{Pubkeys: keys, Pool: "other"},
+		&fsmpb.RetireKeys{Pubkeys: keys, Reason: RetiredExited},
+	} {
+		records := r.recordsOf(body)
+		for i, key := range keys {
+			require.Equal(t, hexName(key), records[i].GetObject(), "%T", body)
+		}
+	}
 }
 
 func TestPauseOfOneKeyKeepsItsRecord(t *testing.T) {
@@ -126,7 +132,7 @@ func TestPausesOfManyPodsShareRecords(t *testing.T) {
 
 func TestGroupsUnfoldToEachKeysRecordsInOrder(t *testing.T) {
 	t.Parallel()
-	actions := []auditaction.Action{auditaction.KeyFree, auditaction.SigningPause, auditaction.KeyExport}
+	actions := []auditaction.Action{auditaction.KeyExit, auditaction.SigningPause, auditaction.KeyExport}
 	rapid.Check(t, func(t *rapid.T) {
 		r := newReplica(t)
 		keys := r.addFreeKeys(4)

@@ -91,7 +91,7 @@ func (w keyTxn) observeActivity(c *fsmpb.ObserveActivity) Result {
 		switch k := current(f); {
 		case k.GetProof().GetCheck() == fsmpb.Proof_CHECK_AWAITED:
 			w.setActivityCheck(k, fsmpb.Proof_CHECK_CONTRADICTED, c.GetEpoch())
-			w.recordKey(auditaction.KeyActive, k.GetPubkey(), detail)
+			w.record(auditaction.KeyActive, hexName(k.GetPubkey()), detail)
 		case w.view().SignedElsewhere(k, c.GetEpoch(), f.GetBlockSlot()):
 			w.signing().pause(KeyTarget(k.GetPubkey()), fsmpb.Pause_CAUSE_RUNS_ELSEWHERE,
 				detail+" without a signature of this cluster")
@@ -100,7 +100,7 @@ func (w keyTxn) observeActivity(c *fsmpb.ObserveActivity) Result {
 	for _, f := range c.GetQuiet() {
 		if k := current(f); k.GetProof().GetCheck() == fsmpb.Proof_CHECK_AWAITED {
 			w.setActivityCheck(k, fsmpb.Proof_CHECK_UNSPECIFIED, 0)
-			w.recordKey(auditaction.KeyInactive, k.GetPubkey(),
+			w.record(auditaction.KeyInactive, hexName(k.GetPubkey()),
 				fmt.Sprintf("in the two epochs up to %d", c.GetEpoch()))
 		}
 	}

@@ -80,8 +80,10 @@ func (w keyTxn) checkErasure(pubkey []byte, openedExports []string) *Refusal {
 		return nil
 	case w.view().AwaitsExit(k):
 		return refuseErasureDuringExit(name)
-	case !isExported(k):
+	case k.GetRetiredReason() == "":
 		return refuseErasureOfStaked(name)
+	case !isExported(k):
+		return refuseErasureOfRetired(name)
 	case w.isImportUndone(k):
 		// The key was in use here after this export, whose keystore may have been destroyed since.
 		return refuseErasureAfterUndoneImport(name)

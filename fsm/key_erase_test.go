@@ -95,7 +95,7 @@ func TestErasureWaitsForTheWithdrawal(t *testing.T) {
 	// Old leaders recorded this reason although the stake had not been paid out.
 	r.observeStatus(key, "withdrawal_possible")
 	r.retire(RetiredWithdrawn, key)
-	r.requireErasureRefused("erasure-of-staked", erasureOf(key, "seen"))
+	r.requireErasureRefused("erasure-of-retired", erasureOf(key, "seen"))
 	r.observeStatus(key, "withdrawal_done")
 	r.ok(erasureOf(key))
 	require.Equal(t, Imported{false}, r.importNew(key))

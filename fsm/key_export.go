@@ -106,7 +106,7 @@ func (w keyTxn) reimportRetiredKey(old *fsmpb.Key, sealed []byte, pool uint32, c
 	w.putKey(k)
 	w.restores().endCarriedPause(k.GetPubkey())
 	w.markHistoryUnknown(k.GetPubkey())
-	w.recordKey(auditaction.KeyImport, k.GetPubkey(), "was retired: "+old.GetRetiredReason())
+	w.record(auditaction.KeyImport, hexName(k.GetPubkey()), "was retired: "+old.GetRetiredReason())
 	if PoolID(old) != PoolID(k) && w.follows(recordsListKeys) {
 		w.recordMove(old, PoolID(k))
 	}

@@ -71,7 +71,7 @@ func (w keyTxn) importKeys(c *fsmpb.ImportKeys) Result {
 		})
 		w.restores().endCarriedPause(k.GetPubkey())
 		w.pools().addToPoolCount(pool.GetId(), 1)
-		w.recordKey(auditaction.KeyImport, k.GetPubkey(), "")
+		w.record(auditaction.KeyImport, hexName(k.GetPubkey()), "")
 	}
 	return Result{Value: fresh}
 }
@@ -175,7 +175,7 @@ func (w keyTxn) endQuarantinesWithoutPod() {
 		k.FreeAtMs = 0
 		k.ProofFence = k.GetFence()
 		k.Restored = false
-		w.recordKey(auditaction.KeyFree, k.GetPubkey(), "")
+		w.record(auditaction.KeyFree, hexName(k.GetPubkey()), "")
 		freed = append(freed, k)
 	}
 	if len(freed) > 0 {
@@ -254,5 +254,5 @@ func (w keyTxn) setDepositCheck(old *fsmpb.Key, check fsmpb.DepositCheck, action
 	k := copyKey(old)
 	k.DepositCheck = check
 	w.putKey(k)
-	w.recordKey(action, k.GetPubkey(), "")
+	w.record(action, hexName(k.GetPubkey()), "")
 }

@@ -186,7 +186,7 @@ func (w keyTxn) recordRetirement(was, k *fsmpb.Key) {
 	if h := was.GetHolder(); h != nil {
 		detail.Holder = &audit.Pod{Namespace: h.GetNamespace(), Name: h.GetName(), UID: h.GetUid()}
 	}
-	w.recordKey(auditaction.KeyRetire, k.GetPubkey(), detail.String())
+	w.record(auditaction.KeyRetire, hexName(k.GetPubkey()), detail.String())
 }
 
 // detachRetiredKeys removes retired keys from the requests and allocations that list them.

@@ -247,7 +247,7 @@ func (w poolTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
 		if k == nil {
 			w.addOffered(f.GetPubkey(), f.GetIndex(), pool.GetId(), terms)
 		}
-		w.recordKey(auditaction.KeyRegister, f.GetPubkey(), pool.GetName())
+		w.record(auditaction.KeyRegister, hexName(f.GetPubkey()), pool.GetName())
 		if k == nil {
 			continue
 		}

@@ -136,6 +136,7 @@ var (
 	refuseErasureCountInvalid      = reason2(Invalid, "erasure-count-invalid", "keys most", "")
 	refuseErasureDuringExit        = reason1(WrongState, "erasure-during-exit", "key", "")
 	refuseErasureOfDerived         = reason1(WrongState, "erasure-of-derived", "key", "")
+	refuseErasureOfRetired         = reason1(WrongState, "erasure-of-retired", "key", "")
 	refuseErasureOfStaked          = reason1(WrongState, "erasure-of-staked", "key", "")
 	refuseErasureUnconfirmed       = reason2(WrongState, "erasure-unconfirmed", "key export", "")
 	refuseExportIDInvalid          = reason1(Invalid, "export-id-invalid", "most", "")

@@ -219,7 +219,9 @@ const (
 	// Grave changes are counted. Their records have the former address, or the pool that a key has
 	// left (audit_grave.go).
 	graveChangesAreTold rule = NetworkChangeLevel
-	// A command that changes several keys alike, or pauses several pods, lists them in one audit
-	// record (audit_group.go).
+	// A command that pauses, resumes or exits several keys or pods lists them in one audit record
+	// (audit_group.go).
 	likeRecordsAreGrouped rule = NetworkChangeLevel
+	// Audit records say which public key has which ordinal (audit_ordinals.go).
+	ordinalsAreRecorded rule = NetworkChangeLevel
 )

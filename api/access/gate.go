@@ -199,7 +199,8 @@ func CheckAuditorLevel(view *fsm.View) *problem.Problem {
 		return nil
 	}
 	return problem.New(problem.FeatureLevel,
-		"the role auditor needs feature level %d, the cluster has %d: upgrade all members to 0.11.0 or later",
+		"the role auditor needs feature level %d, the cluster has %d: "+
+			"upgrade all members to 0.11.0 or later, and start them without --max-feature-level",
 		fsm.NetworkChangeLevel, level)
 }
 

@@ -88,6 +88,9 @@ func topicOf(a *fsmpb.Audit) (wire.Area, audience) {
 
 // callerSees reports whether the caller gets an event for the record.
 func callerSees(view *fsm.View, c *access.Caller, a *fsmpb.Audit) bool {
+	if a.GetAction() == auditaction.KeysOrdinals.Name() { // It only makes audit files readable.
+		return false
+	}
 	_, who := topicOf(a)
 	if !c.Limited() {
 		return who != auditReaders || c.ReadsAudit()
@@ -157,11 +160,10 @@ type reader struct {
 	view    *fsm.View
 	caller  *access.Caller
 	history string
-	authors authors
 }
 
 func newReader(view *fsm.View, caller *access.Caller) *reader {
-	return &reader{view: view, caller: caller, history: headOf(view).history, authors: authors{view: view}}
+	return &reader{view: view, caller: caller, history: headOf(view).history}
 }
 
 func (rd *reader) eventOf(r record) wire.Event {
@@ -176,7 +178,8 @@ func (rd *reader) eventOf(r record) wire.Event {
 	if r.detailHidden {
 		e.Detail = ownPartOf(rd.caller, a)
 	} else {
-		e.By = rd.authors.of(a)
+		e.By = rd.nameOf(a)
+		e.Credential = rd.credentialOf(a)
 		e.Detail = detailOf(a)
 	}
 	e.Summary = r.summary(rd.view)

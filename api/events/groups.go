@@ -24,18 +24,9 @@ const (
 
 // groupSentences replaces [sentences] for groups.
 var groupSentences = map[auditaction.Action]string{
-	auditaction.KeyActive:         "The chain showed activity of {keys} after the stop was confirmed",
-	auditaction.KeyDepositFound:   "Deposits for {keys} were found on the chain",
-	auditaction.KeyDepositMissing: "No deposit was found for {keys}",
-	auditaction.KeyExit:           "Exits were signed for {keys}",
-	auditaction.KeyFree:           "{keys} became free",
-	auditaction.KeyImport:         "The cluster imported {keys}",
-	auditaction.KeyInactive:       "The chain showed no activity of {keys}",
-	auditaction.KeyMove:           "{keys} moved to another pool",
-	auditaction.KeyRegister:       "The cluster registered {keys} as offered",
-	auditaction.KeyRetire:         "The cluster retired {keys}",
-	auditaction.SigningPause:      "Signing was paused for {keys}",
-	auditaction.SigningResume:     "The pause was lifted for {keys}",
+	auditaction.KeyExit:       "Exits were signed for {keys}",
+	auditaction.SigningPause:  "Signing was paused for {keys}",
+	auditaction.SigningResume: "The pause was lifted for {keys}",
 }
 
 func groupSentence(action auditaction.Action) string {

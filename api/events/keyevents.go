@@ -53,7 +53,7 @@ func OfKey(view *fsm.View, k *fsmpb.Key) wire.KeyEvents {
 		answer.Notes = append(answer.Notes,
 			fmt.Sprintf("This list omits %s: see keysteward audit list --key.", format.Plural(excess, "older event")))
 	}
-	rd := newReader(view, &access.Caller{})
+	rd := newReader(view, &access.Caller{Role: access.RoleAuditor})
 	for _, group := range groups {
 		e := rd.eventOf(record{Audit: group[0]})
 		if restore, ok := audit.ParseRestore(group[0].GetDetail()); ok && e.Action == audit.ActionRestore {

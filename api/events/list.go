@@ -91,7 +91,7 @@ func (r record) mentions(rd *reader, lowerCase string) bool {
 	if lowerCase == "" || anyContains(lowerCase, r.GetAction(), r.GetObject(), titleOf(r.Audit)) {
 		return true
 	}
-	if !r.detailHidden && anyContains(lowerCase, searchedDetail(r.Audit), rd.authors.of(r.Audit)) {
+	if !r.detailHidden && anyContains(lowerCase, searchedDetail(r.Audit), rd.authorOf(r.Audit)) {
 		return true
 	}
 	// Every key in a summary also occurs in its record. A search for a key, which is frequent, can

@@ -126,8 +126,8 @@ func (b *rowBuilder) add(rd *reader, r record) {
 	if len(b.row.Events) < maxRowEvents {
 		b.row.Events = append(b.row.Events, rd.eventOf(r))
 	}
-	b.row.By = cmp.Or(b.row.By, b.row.Events[0].By)
-	if !r.detailHidden && rd.authors.of(r.Audit) != b.row.By {
+	b.row.By = cmp.Or(b.row.By, b.row.Events[0].Author())
+	if !r.detailHidden && rd.authorOf(r.Audit) != b.row.By {
 		b.row.By = "several"
 	}
 	if b.kind == depositRowKind {

@@ -23,8 +23,8 @@ type Service struct {
 	nodeID    func() string
 	streams   atomic.Int64
 	// recent caches the newest events in encoded form, so that all streams share one encoding of
-	// each event.
-	recent [1024]atomic.Pointer[encodedEvent]
+	// each event. Callers who may read audit records get other credentials, and have their own.
+	recent, recentOfAuditors [1024]atomic.Pointer[encodedEvent]
 }
 
 type encodedEvent struct {
@@ -101,7 +101,11 @@ func startPosition(c *httpserver.Call) (position, error) {
 
 func (s *Service) changeFrame(rd *reader, a *fsmpb.Audit) []byte {
 	hideDetail := hidesDetail(rd.caller, a)
-	slot := &s.recent[a.GetSeq()%uint64(len(s.recent))]
+	cache := &s.recent
+	if rd.caller.ReadsAudit() {
+		cache = &s.recentOfAuditors
+	}
+	slot := &cache[a.GetSeq()%uint64(len(cache))]
 	if e := slot.Load(); !hideDetail && e != nil && e.record == a {
 		return e.frame
 	}

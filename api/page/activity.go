@@ -36,7 +36,7 @@ func (l activityList) Rows() []events.Row {
 	rows := slices.Clone(l.folded)
 	for _, e := range l.Events {
 		seq := uint64(e.Seq) //nolint:gosec // never negative
-		rows = append(rows, events.Row{Events: []wire.Event{e}, Count: 1, First: seq, By: e.By})
+		rows = append(rows, events.Row{Events: []wire.Event{e}, Count: 1, First: seq, By: e.Author()})
 	}
 	return rows
 }

@@ -50,7 +50,8 @@ func requireListedKeys(h *harness) {
 	require.Equal(t, "Signing was paused for 2 keys", pauses[0].Summary)
 	require.Equal(t, "maintenance", pauses[0].Note)
 	owner := h.ofPool("default")
-	require.Equal(t, "The cluster retired 2 keys", eventsOf("", "key.retire", owner)[0].Summary)
+	require.Len(t, eventsOf("", "key.retire", owner), 2)
+	require.Empty(t, eventsOf("", "keys.ordinals", admin))
 	require.Empty(t, eventsOf("", "key.retire", h.limitedToken(access.RoleViewer, []string{"other"}, nil)))
 	for _, key := range keys {
 		require.Contains(t, pauses[0].Object, key)

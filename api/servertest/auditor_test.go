@@ -47,7 +47,8 @@ func TestAuditorNeedsFeatureLevel13(t *testing.T) {
 	token, body := newToken(t, func(b *wire.NewToken) {
 		*b = wire.NewToken{Name: "eve", Role: wire.TokenRoleAuditor, Sha256: b.Sha256}
 	})
-	const why = "the role auditor needs feature level 13, the cluster has 12: upgrade all members"
+	const why = "the role auditor needs feature level 13, the cluster has 12: " +
+		"upgrade all members to 0.11.0 or later, and start them without --max-feature-level"
 	w := h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens", body)
 	require.Contains(t, requireProblem(t, w, http.StatusConflict, problem.FeatureLevel, "").Detail, why)
 	configured := []requestOption{withBearer(inFile), withRoleCertificate(access.RoleAuditor)}

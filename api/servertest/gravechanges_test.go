@@ -93,29 +93,31 @@ func TestEventsTellCredentialsWithOneNameApart(t *testing.T) {
 		w := h.do("", http.MethodPut, "/v1/pools/"+pool, external+"}", withBearer(token))
 		require.Equal(t, http.StatusOK, w.Code, w.Body)
 	}
-	authors := func() (list []string) {
-		for _, e := range read[wire.EventList](t, h.get("/v1/activity")).Events {
-			if e.Action == "pool.put" {
-				list = append(list, e.By)
-			}
+	authors := func(as requestOption) (list []string) {
+		for _, e := range h.eventsOf(as, "pool.put") {
+			require.Equal(t, "the-admin", e.By)
+			list = append(list, e.Credential)
 		}
 		return list
 	}
-	kim := h.state("kim", access.RoleAdmin, time.Time{})
-	apply("a", kim)
-	require.Equal(t, []string{"kim"}, authors())
-
-	twin := h.state("kim", access.RoleAdmin, time.Time{})
-	require.Equal(t, []string{"kim (token " + idOfToken(kim) + ")"}, authors())
+	first := h.state("the-admin", access.RoleAdmin, time.Time{})
+	twin := h.state("the-admin", access.RoleAdmin, time.Time{})
+	inFile := h.tokens[access.RoleAdmin]
+	apply("a", first)
 	apply("b", twin)
+	apply("c", inFile)
 	h.revoke(twin)
-	require.Equal(t, []string{"kim (token " + idOfToken(kim) + ")", "kim (token " + idOfToken(twin) + ")"}, authors())
 
-	likeTheFile := h.state("the-admin", access.RoleAdmin, time.Time{})
-	apply("c", h.tokens[access.RoleAdmin])
-	apply("d", likeTheFile)
-	require.Regexp(t, `^the-admin \(token-file \w+\)$`, authors()[2])
-	require.Equal(t, "the-admin (token "+idOfToken(likeTheFile)+")", authors()[3])
+	want := []string{"token " + idOfToken(first), "token " + idOfToken(twin), "token-file " + idOfToken(inFile)}
+	require.Equal(t, want, authors(withBearer(inFile)))
+	require.Contains(t, h.pageText("/ui/activity", withBearer(inFile)), "the-admin ("+want[1]+")")
+	require.Contains(t, h.get("/v1/events?after=0&follow=false", withBearer(inFile)).Body.String(), want[2])
+
+	viewer := withBearer(h.tokens[access.RoleViewer])
+	require.Equal(t, []string{want[0], want[1], "token-file"}, authors(viewer))
+	streamed := h.get("/v1/events?after=0&follow=false", viewer).Body.String()
+	require.Contains(t, streamed, want[1])
+	require.NotContains(t, streamed, idOfToken(inFile))
 }
 
 func TestGraveChangesAreExportedOnceTheNodeHasCaughtUp(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -71,6 +72,25 @@ func TestPauseIsRecordedShownAndLimited(t *testing.T) {
 	require.Equal(t, []any{2, []string{"default/files"}, 2}, []any{all.KeystoreKeys, all.KeystorePods, len(all.Pauses)})
 	require.Equal(t, http.StatusSeeOther, h.openDialog("/actions/unpause?object=pool+default")(""))
 	require.Len(t, h.requireAttention("signing-paused"), 1, "the pod stays paused")
+}
+
+func TestPauseBoundsTheNamesOfALimitedCaller(t *testing.T) {
+	t.Parallel()
+	h := withSigner(t)
+	own := h.limitedToken(access.RoleOperator, []string{"default"}, nil)
+	pods := func(n int) string {
+		pod := `"default/` + strings.Repeat("a", 248) + `"`
+		return `{"pods":[` + strings.Repeat(pod+",", n-1) + pod + "]}"
+	}
+	resume := func(n int, options ...requestOption) *responseRecorder {
+		return h.do(access.RoleOperator, http.MethodPost, "/v1/signing/resume", `{"targets":`+pods(n)+"}", options...)
+	}
+	const advice = "divide the pods among several requests"
+	require.Contains(t, h.pause(pods(257), own).Body.String(), advice)
+	require.Contains(t, resume(257, own).Body.String(), advice)
+	require.Equal(t, http.StatusNotFound, h.pause(pods(256), own).Code, "only the pod is unknown")
+	require.Equal(t, http.StatusNotFound, h.pause(pods(257)).Code, "only the pod is unknown")
+	require.Equal(t, http.StatusOK, resume(256, own).Code)
 }
 
 func TestPauseOmitsAFormerHolderWithProof(t *testing.T) {

@@ -110,6 +110,25 @@ func pauseTargets(named wire.PauseTargets) (targets []*fsmpb.PauseTarget, err er
 	return targets, nil
 }
 
+// maxPausedNames limits the bytes of pod names in one request of a caller with limits. Audit
+// records contain these names, so long ones could push the other records out of the log.
+const maxPausedNames = 64 << 10
+
+func checkPodNames(c access.Caller, targets []*fsmpb.PauseTarget) error {
+	size := 0
+	for _, t := range targets {
+		if t.GetScope() == fsmpb.PauseTarget_SCOPE_POD {
+			size += len(t.GetName()) + len(t.GetPool())
+		}
+	}
+	if size <= maxPausedNames || !c.Limited() {
+		return nil
+	}
+	return problem.BadField("targets.pods",
+		"the names of the pods have %d bytes together, but a caller with limits may give at most %d: "+
+			"divide the pods among several requests", size, maxPausedNames)
+}
+
 func denyPause(c *httpserver.Call, t *fsmpb.PauseTarget) error {
 	return c.DenyAccess("the pause of " + problem.Quote(fsm.TargetName(t)))
 }
@@ -139,7 +158,7 @@ func targetsToPause(c *httpserver.Call, named []*fsmpb.PauseTarget) (targets []*
 			targets = append(targets, fsm.PodInPoolTarget(&fsmpb.Pod{Namespace: namespace, Name: name}, pool))
 		}
 	}
-	return targets, nil
+	return targets, checkPodNames(c.Caller, targets)
 }
 
 // MayResume reports whether the caller can end the pause of exactly this target.
@@ -169,7 +188,7 @@ func targetsToResume(c *httpserver.Call, named []*fsmpb.PauseTarget) (targets []
 			return nil, denyPause(c, t)
 		}
 	}
-	return targets, nil
+	return targets, checkPodNames(c.Caller, targets)
 }
 
 func pauseSigning(c *httpserver.Call, body wire.PauseRequest) (httpserver.Answer, error) {

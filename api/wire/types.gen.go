@@ -2937,15 +2937,18 @@ type ErasedKeys struct {
 	Erased []Key `json:"erased"`
 }
 
-// Event An audit record, without hash, addresses and credentials.
+// Event An audit record, without hash and addresses.
 type Event struct {
 	Action string    `json:"action"`
 	Area   Area      `json:"area"`
 	At     time.Time `json:"at"`
 
 	// By Name of the caller or controller, or `leader` and the name of that member.
-	By     string `json:"by,omitempty,omitzero"`
-	Detail string `json:"detail,omitempty,omitzero"`
+	By string `json:"by,omitempty,omitzero"`
+
+	// Credential How the caller authenticated, such as `token 1f0c35a2b4d68e97`, because several credentials can have one name. Only callers who may read audit records get the IDs of other credentials than stored tokens. Absent for pods and controllers, and before 0.11.0.
+	Credential string `json:"credential,omitempty,omitzero"`
+	Detail     string `json:"detail,omitempty,omitzero"`
 
 	// ID For Last-Event-ID.
 	ID string `json:"id"`

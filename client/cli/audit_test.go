@@ -76,7 +76,9 @@ func TestAuditVerify(t *testing.T) {
 	alone := shell{}
 	require.Equal(t, said{0, "note: not compared with a cluster: records after 10 may be missing\n" +
 		"10 records of files verified, from 1 to 10\n" +
-		"the log is complete since 2030-01-02T03:04:06Z, from record 1\nhead: " + log.Head().String() + "\n", ""},
+		"the files have no gap from record 1 (2030-01-02T03:04:06Z) to 10; " +
+		"to check for later records, repeat with --context NAME or --server\n" +
+		"head: " + log.Head().String() + "\n", ""},
 		alone.run(t, "audit", "verify", "--file", file))
 	require.Equal(t, ExitUsage, alone.run(t, "audit", "verify").code, "nothing to verify")
 	require.Equal(t, ExitUsage, sh.run(t, "audit", "verify", "--head", "12").code)
@@ -135,7 +137,7 @@ func TestAuditVerifyDetectsTruncatedFiles(t *testing.T) {
 		"alone, end": {
 			shell{},
 			[]string{"--file", without(0, 8)},
-			0, "records after 15 may be missing\n15 records of files verified, from 1 to 15\nthe log is complete",
+			0, "records after 15 may be missing\n15 records of files verified, from 1 to 15\nthe files have no gap",
 			"",
 		},
 		"alone, noted": {

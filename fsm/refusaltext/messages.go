@@ -118,6 +118,9 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 		"and the cluster may have to send it again: wait until the chain shows it",
 	"erasure-of-derived": "key {key} is derived from the seed, so it has no secret of its own to erase: " +
 		"only imported keys have one",
+	"erasure-of-retired": "key {key} is retired without an export, and its stake is not withdrawn, " +
+		"so the cluster may have the only copy of its secret: erase it after the withdrawal, " +
+		"but do not exit a validator that its owner still runs",
 	"erasure-of-staked": "key {key} is not exported, and is not retired with its stake withdrawn, " +
 		"so the cluster may have the only copy of its secret: export it, or exit it and wait for the withdrawal",
 	"erasure-unconfirmed": "key {key} counts as exported ({export}), but its secret may never have arrived: " +

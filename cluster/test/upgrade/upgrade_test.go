@@ -220,6 +220,18 @@ func (r *rolling) requireErasureRefused() {
 	require.ErrorContains(r.t, err, "upgrade all members")
 }
 
+// requireAuditorRefused requires a refusal that says why, because a member with the old version
+// would not know the role.
+func (r *rolling) requireAuditorRefused() {
+	r.t.Helper()
+	if r.older >= fsm.NetworkChangeLevel {
+		return
+	}
+	grant := client.TokenGrant{Name: "eve", Role: wire.TokenRoleAuditor}
+	_, err := r.client.CreateToken(r.t.Context(), client.NewToken(), grant)
+	require.ErrorContains(r.t, err, "upgrade all members")
+}
+
 // A rolling upgrade under load: no request fails, no pod loses keys, no key gets two deposits, and
 // the feature level is raised when the last node has the new version.
 func TestRollingUpgradeFromReleasedVersion(t *testing.T) {
@@ -261,6 +273,7 @@ func upgradeNodeByNode(t *testing.T, from release) {
 		if i == 1 {
 			r.makeNewVersionLead(0)
 			r.requireErasureRefused()
+			r.requireAuditorRefused()
 			r.usePools()
 			r.causeRefusal(refusal)
 			r.requireRefusals()

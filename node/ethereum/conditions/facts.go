@@ -173,6 +173,8 @@ func (f Facts) listSecret(report reportFunc) {
 		report(exitAwaited, "")
 	case k.GetRetiredReason() == fsm.RetiredExported:
 		report(copyUnconfirmed, "")
+	case k.GetRetiredReason() != "":
+		report(onlyCopyRetired, "")
 	default:
 		report(onlyCopy, "")
 	}

@@ -168,6 +168,11 @@ var sentences = [conditionCount]sentence{
 		advice: "the cluster may have the only copy of its secret, so export the key, " +
 			"or exit the validator and wait for the withdrawal",
 	},
+	onlyCopyRetired: {
+		code: "only-copy-retired", text: "the key is retired without an export, and its stake is not withdrawn",
+		advice: "the cluster may have the only copy of its secret, so erase it after the withdrawal, " +
+			"but do not exit a validator that its owner still runs",
+	},
 	copyUnconfirmed: {
 		code: "copy-unconfirmed", text: "the key counts as exported, but its stake is not withdrawn",
 		advice: "unless the keystore of its latest export can be opened, nobody can sign for that stake again",

@@ -85,6 +85,7 @@ const (
 	entersPause
 	derived
 	onlyCopy
+	onlyCopyRetired
 	copyUnconfirmed
 	exitAwaited
 	conditionCount
@@ -134,6 +135,7 @@ var table = [conditionCount][operationCount]Decision{
 	entersPause:          {pass, pass, pass, pass, pass, pass, pass, pass, pass, warn, pass, pass},
 	derived:              {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, deny},
 	onlyCopy:             {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, deny},
+	onlyCopyRetired:      {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, deny},
 	copyUnconfirmed:      {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, flag},
 	exitAwaited:          {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, deny},
 }

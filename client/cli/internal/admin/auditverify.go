@@ -157,10 +157,16 @@ func auditVerifyTable(g *kit.Grid, r *auditverify.Report, verified bool) {
 		}
 		g.Note("%s", text)
 	}
-	if verified && r.CompleteFrom > 0 {
-		g.Note("the log is complete since %s, from record %d", format.Time(r.CompleteSince), r.CompleteFrom)
+	if !verified {
+		return
 	}
-	if verified {
-		g.Note("head: %s", r.Head)
+	switch since := format.Time(r.CompleteSince); {
+	case r.CompleteFrom == 0:
+	case r.Records >= 0:
+		g.Note("the log is complete since %s, from record %d", since, r.CompleteFrom)
+	default:
+		g.Note("the files have no gap from record %d (%s) to %d; "+
+			"to check for later records, repeat with --context NAME or --server", r.CompleteFrom, since, r.Head.Seq)
 	}
+	g.Note("head: %s", r.Head)
 }

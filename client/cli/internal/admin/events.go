@@ -99,7 +99,7 @@ func (l *eventFlags) table(g *kit.Grid, list []wire.Event) {
 		if e.Note != "" {
 			text += " (" + e.Note + ")"
 		}
-		g.Row(e.Seq, e.At.UTC().Format("2006-01-02 15:04:05Z"), e.By, text)
+		g.Row(e.Seq, e.At.UTC().Format("2006-01-02 15:04:05Z"), e.Author(), text)
 	}
 	if len(list) == 0 {
 		g.Note("no events")

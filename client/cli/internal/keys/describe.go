@@ -150,7 +150,7 @@ func printLatestEvents(g *kit.Grid, answer func() ([]wire.Event, error)) {
 		g.Note("Latest events:")
 		g.Header("TIME", "EVENT", "BY", "DETAIL")
 		for _, e := range events {
-			g.Row(e.At.UTC().Format(eventTime), cmp.Or(e.Summary, e.Title), e.By, e.Note)
+			g.Row(e.At.UTC().Format(eventTime), cmp.Or(e.Summary, e.Title), e.Author(), e.Note)
 		}
 	}
 }

@@ -173,8 +173,10 @@ const cannotEraseYet = "the servers are too old to erase keys: upgrade all membe
 
 func explainFailedErasure(err error) error {
 	p, answered := errors.AsType[*client.Problem](err)
+	// After a 503, the client knows whether any attempt may have taken effect.
+	failedMidway := answered && p.Status >= http.StatusInternalServerError && p.Status != http.StatusServiceUnavailable
 	switch {
-	case errors.Is(err, client.ErrOutcomeUnknown), !answered, p.Status >= http.StatusInternalServerError:
+	case errors.Is(err, client.ErrOutcomeUnknown), !answered, failedMidway:
 		return fmt.Errorf("%w; the keys may be erased already, and repeating the command is safe", err)
 	case p.Status == http.StatusMethodNotAllowed:
 		return fmt.Errorf("%w: %s; nothing was erased", err, cannotEraseYet)

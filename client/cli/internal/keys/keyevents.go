@@ -61,7 +61,7 @@ func printKeyHistory(
 	g.Header("TIME", "EVENT", "BY", "DETAIL")
 	for _, e := range list.Events {
 		event, detail := formatEvent(e, key)
-		g.Row(e.At.UTC().Format(eventTime), event, e.By, detail)
+		g.Row(e.At.UTC().Format(eventTime), event, e.Author(), detail)
 	}
 	for _, note := range list.Notes {
 		g.Note("%s", note)
