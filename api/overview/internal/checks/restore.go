@@ -31,7 +31,7 @@ func restoreItems(f *facts.Facts) []Item {
 	}
 	if f.Unused.Validators {
 		it.Action = "Stop the old cluster, then confirm the restore."
-		it.Text = "Logical clouds cannot be changed."
+		it.Text = "Logical clouds are not applied to their clusters."
 	}
 	if f.Unused.Validators && f.Unused.Clouds {
 		it.Text = "The cluster was restored from a backup."

@@ -54,8 +54,9 @@ Steps:
     list for its pod. Pods of the remote signer and of shared pools keep running.
  3. Run this command with --validators-stopped, which confirms steps 1 and 2. Add --wait to
     wait for the cluster's own checks, and --hold-deposits to pay nothing new until
-    keysteward deposits resume. Add --keep-fee-recipients if you changed a pool's fee
-    recipient after the backup, or the pool signs for the backup's address again.
+    keysteward deposits resume. If you changed a pool's fee recipient after the backup, add
+    --keep-fee-recipients. Without it, the pool returns to the backup's address, which is
+    what you want after an attack.
  4. Follow keysteward restore status. The remote signer works again now; keystores and
     exports wait for the servers' --rest-after-proof.
 

@@ -46,13 +46,13 @@ elsewhere, both clusters allocate the same keys and make the same deposits, and 
 are slashed.
 
 Steps:
- 1. Unless you restore into the cluster that made the backup, stop that cluster permanently.
- 2. Check that the servers have a key-encryption key (--seal) of the cluster that made the
+ 1. Check that the servers have a key-encryption key (--seal) of the cluster that made the
     backup. Authenticate with a certificate, or a token from the servers' --token-hashes:
     the restore suspends all other access tokens.
- 3. Run this command. Before it asks for confirmation, it shows the changes to pools,
-    clouds, tokens and key-encryption keys, and the imported keys that it would discard.
-    --dry-run shows the same and changes nothing.
+ 2. Run this command with --dry-run. It shows the changes to pools, clouds, tokens and
+    key-encryption keys, and the imported keys that it would discard.
+ 3. If this cluster replaces another, stop that one permanently. For a rehearsal, leave it
+    running, and never confirm the restore. Then run this command without --dry-run.
  4. Follow keysteward restore status. Until you confirm the restore, every key is in
     quarantine, no deposit is made, and no logical cloud is applied.
 

@@ -284,8 +284,9 @@ days, the nodes' logs, snapshots and freed disk blocks. If another party may hav
 and any of these, all secrets are compromised: exit the validators.
 
 Steps:
- 1. Give every node another key, and check it with keysteward seal verify. The last key
-    cannot be removed. With --force, a node that has no other usable key becomes sealed.
+ 1. Give every node another key in --seal, add it with keysteward seal add, and check it
+    with keysteward seal verify. The last key cannot be removed. With --force, a node that
+    has no other usable key becomes sealed.
  2. Run this command. It lists the scheduled backups that need the removed key.
  3. Take a new backup, and keep the removed key until the older backups are deleted.
  4. Remove the key from the nodes' --seal, and wipe old disks.
