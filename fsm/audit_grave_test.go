@@ -80,7 +80,8 @@ func TestGraveChangeOfAPoolHasTheFormerAddress(t *testing.T) {
 			})
 			got, ok := audit.ParsePool(r.newestDetailOf("pool.put"))
 			require.True(t, ok)
-			require.Equal(t, c.former, [2]string{got.FormerFeeRecipient, got.FormerWithdrawal})
+			require.Equal(t, c.former[0], got.FormerFeeRecipient)
+			require.Equal(t, c.former[1], got.FormerWithdrawal)
 			require.Equal(t, c.to.GetNamespaces()[0], got.Namespaces[0])
 		})
 	}

@@ -32,9 +32,8 @@ type entryTxn struct {
 	// supply collects the changes that require keys to be assigned again.
 	supply supplyChanges
 	// auditLog is nil until the entry adds an audit record.
-	auditLog   *auditLog
-	held       heldRecords
-	unrecorded unrecordedKeys
+	auditLog *auditLog
+	held     heldRecords
 	// unreadable is set if this node cannot read a backup that the entry restores. The node must
 	// then stop.
 	unreadable error
@@ -75,8 +74,6 @@ func (w *entryTxn) putKey(k *fsmpb.Key) {
 	old := w.key(k.GetPubkey())
 	if old != nil {
 		w.meta.KeyCounts[old.GetState()]--
-	} else {
-		w.unrecorded.added = append(w.unrecorded.added, k)
 	}
 	k.Paused = w.signing().hasOwnPause(k)
 	w.seal().countCiphertext(old.GetSealed(), k.GetSealed())

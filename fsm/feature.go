@@ -92,7 +92,6 @@ func (w clusterTxn) raiseFeatureLevel(b *fsmpb.RaiseFeatureLevel) Result {
 	if !w.follows(accountsNameTheirUsers) && accountsNameTheirUsers.holdsAt(b.GetLevel()) {
 		w.meta.LastUnnamedGeneration = w.meta.GetGeneration()
 	}
-	w.unrecorded.all = !w.follows(ordinalsAreRecorded)
 	w.meta.FeatureLevel = b.GetLevel()
 	w.resetRunningHash()
 	w.supply.due = true

@@ -122,7 +122,6 @@ func (m *StateMachine) Apply(index, term uint64, entry []byte) ([]Result, error)
 		results[i] = w.apply(c)
 		w.keys().reassignAfterCommand()
 		w.writeHeldRecords()
-		w.recordOrdinals()
 		if w.unreadable != nil {
 			return nil, fmt.Errorf("log entry %d: %w", index, w.unreadable)
 		}

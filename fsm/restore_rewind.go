@@ -81,7 +81,6 @@ func (w restoreTxn) rewind(c *fsmpb.FinishRestore, backup *View, old *entryTxn) 
 	}
 	w.rewindClouds()
 	w.recordRevertedAddresses(old)
-	w.unrecorded.all = true
 	return nil
 }
 

@@ -222,6 +222,4 @@ const (
 	// A command that pauses, resumes or exits several keys or pods lists them in one audit record
 	// (audit_group.go).
 	likeRecordsAreGrouped rule = NetworkChangeLevel
-	// Audit records say which public key has which ordinal (audit_ordinals.go).
-	ordinalsAreRecorded rule = NetworkChangeLevel
 )

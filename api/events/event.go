@@ -88,9 +88,6 @@ func topicOf(a *fsmpb.Audit) (wire.Area, audience) {
 
 // callerSees reports whether the caller gets an event for the record.
 func callerSees(view *fsm.View, c *access.Caller, a *fsmpb.Audit) bool {
-	if a.GetAction() == auditaction.KeysOrdinals.Name() { // It only makes audit files readable.
-		return false
-	}
 	_, who := topicOf(a)
 	if !c.Limited() {
 		return who != auditReaders || c.ReadsAudit()

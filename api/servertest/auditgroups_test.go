@@ -51,7 +51,6 @@ func requireListedKeys(h *harness) {
 	require.Equal(t, "maintenance", pauses[0].Note)
 	owner := h.ofPool("default")
 	require.Len(t, eventsOf("", "key.retire", owner), 2)
-	require.Empty(t, eventsOf("", "keys.ordinals", admin))
 	require.Empty(t, eventsOf("", "key.retire", h.limitedToken(access.RoleViewer, []string{"other"}, nil)))
 	for _, key := range keys {
 		require.Contains(t, pauses[0].Object, key)

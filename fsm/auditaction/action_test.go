@@ -35,7 +35,7 @@ func TestProgressClassHasAFixedListOfActions(t *testing.T) {
 		}
 	}
 	require.ElementsMatch(t, []string{
-		"pool.pod", "pool.leave", "pool.revert", "token.confirm", "keys.ordinals",
+		"pool.pod", "pool.leave", "pool.revert", "token.confirm",
 		"cluster.state", "cluster.check", "cluster.identify",
 		"cloud.state", "cloud.key", "cloud.rotate-key",
 		"cloud.apply", "cloud.remove", "cloud.keep-namespace",

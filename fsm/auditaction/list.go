@@ -105,7 +105,6 @@ var (
 
 	KeysGenerate   = declare("keys.generate", Arrival, "Keys generated")
 	KeysOffer      = declare("keys.offer", Arrival, "Keys offered")
-	KeysOrdinals   = declare("keys.ordinals", Progress, "Ordinals of keys recorded")
 	KeysRegistered = declare("keys.registered", Plain, "Earlier deposit data confirmed")
 
 	SpareKeysSet = declare("spare-keys.set", Plain, "Spare keys set")

@@ -123,6 +123,7 @@ func (f *eraseFlags) confirm(
 	if f.yes {
 		return openedExports, nil
 	}
+	//nolint:contextcheck // The question uses the command's context.
 	return openedExports, kit.ConfirmByWord(cmd,
 		"The cluster can never sign with these keys or export them again, unless their keystores are imported.",
 		"erase", format.Plural(len(keys), "key"))
