@@ -175,8 +175,9 @@ func (w *world) checkRestoredKeys(b worldBackup, discarded *View) {
 		if (was.GetImported() && k == nil) || (importUndone && w.level >= GateLevel) {
 			requireNamed(key)
 		}
+		// A key that was erased after the backup must stay retired.
 		returned := b.view.Key(key).GetReturned() && b.view.Key(key).GetRetiredReason() == "" &&
-			w.exportedAt[string(key)] < b.serial
+			max(w.exportedAt[string(key)], w.erasedAt[string(key)]) < b.serial
 		inOneHistory := b.view.Meta().GetRestore() == nil
 		w.forbid(returned && inOneHistory && k.GetRetiredReason() == RetiredExported, retiredByOldExport, "%.4x", key)
 	}

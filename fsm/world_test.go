@@ -126,6 +126,10 @@ var rareHistories = []string{
 	// The backup has a key as exported that has since returned, and gone to a pod.
 	"remote lead mine lead export backup import confirm-stopped wait ask-b restore-last " +
 		"confirm wait resume export",
+	// Two restores undo a key's return. It is erased, and the backup that has its return comes
+	// back.
+	"backup import-new confirm-stopped wait backup export backup import backup restore-any " +
+		"restore-any confirm erase backup restore-older",
 	// The backup is older than a pool's ban on keystores.
 	"grow-pool lead mine lead backup ban restore-last confirm wait export",
 	// The account is stopped after the backup, and no used nonce reveals that to the restored
