@@ -32,7 +32,7 @@ const (
 // These are parts of the texts of the item fork-unprepared.
 const (
 	nodeLacksFork   = "Beacon nodes that lack the fork"
-	clientLacksFork = "Pods whose validator client"
+	clientLacksFork = "does not serve builder_config"
 	noBuilders      = "Pools that register with relays"
 	otherGasLimit   = "Pools whose gasLimit overrides the network's 200000000"
 )
