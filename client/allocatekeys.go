@@ -140,7 +140,10 @@ func (c *Client) AllocateToSigner(
 		return nil, err
 	}
 	if !allocation.RemoteSigner {
-		return nil, fmt.Errorf("%w: got keys for keystores, expected keys for the remote signer", ErrAnswer)
+		return nil, fmt.Errorf(
+			"%w: expected an allocation for the remote signer, got an allocation with keystores",
+			ErrAnswer,
+		)
 	}
 	if err := checkAllocation(clusterID, request, c.minFence(request, options.MinFence), *allocation); err != nil {
 		return nil, err

@@ -78,7 +78,7 @@ func (c *Client) allocate(
 		}
 		return answer, err
 	default:
-		return answer, fmt.Errorf("%w: status %d for an allocation", ErrAnswer, r.status)
+		return answer, fmt.Errorf("%w: unexpected status %d in response to an allocation request", ErrAnswer, r.status)
 	}
 }
 

@@ -187,7 +187,7 @@ func readRoots(file string, text []byte) (*x509.CertPool, error) {
 	if len(text) > 0 {
 		roots := x509.NewCertPool()
 		if !roots.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("%w: its CA is not a certificate in PEM", ErrServer)
+			return nil, fmt.Errorf("%w: the CA that was given for it is not a PEM certificate", ErrServer)
 		}
 		return roots, nil
 	}

@@ -123,7 +123,7 @@ func (c *Client) ActWith(
 
 // errNotStarted means that the answer to an action was lost and the status shows no new action, so
 // the action can be sent again.
-var errNotStarted = errors.New("the status shows that it did not start")
+var errNotStarted = errors.New("the cloud's status shows that the action did not start")
 
 // actOnce sends an action once. After a lost answer it reads the status.
 func (c *Client) actOnce(
@@ -143,7 +143,7 @@ func (c *Client) actOnce(
 		return status, &Problem{
 			Status: http.StatusConflict,
 			Type:   TypeWrongState,
-			Detail: fmt.Sprintf("it is %s: instantiate it first", status.State),
+			Detail: fmt.Sprintf("the cloud is in state %s: instantiate it first", status.State),
 		}
 	}
 	if actErr == nil || !errors.Is(actErr, ErrOutcomeUnknown) || ctx.Err() != nil {

@@ -59,7 +59,7 @@ func checkHistories(keys []signinghistory.Key, results []wire.ImportedHistory) e
 	}
 	for i, r := range results {
 		if r.Pubkey != keys[i].PublicKey.String() || !r.Result.Valid() {
-			return fmt.Errorf("%w: result %.20q for key %.100q, expected one for %s",
+			return fmt.Errorf("%w: got result %.20q for key %.100q, expected a valid result for key %s",
 				ErrAnswer, r.Result, r.Pubkey, keys[i].PublicKey)
 		}
 	}
@@ -100,7 +100,7 @@ func (c *Client) exportHistory(
 			return nil, fmt.Errorf("export slashing protection: %w", err)
 		}
 		if len(all.Keys) > 0 && file.GenesisValidatorsRoot != all.GenesisValidatorsRoot {
-			return nil, fmt.Errorf("%w: slashing protection for two chains", ErrAnswer)
+			return nil, fmt.Errorf("%w: the slashing protection data belongs to two different chains", ErrAnswer)
 		}
 		all.GenesisValidatorsRoot = file.GenesisValidatorsRoot
 		all.Keys = append(all.Keys, file.Keys...)

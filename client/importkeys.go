@@ -111,7 +111,7 @@ func checkImported(pubkeys []string, results []wire.ImportedKey) error {
 	}
 	for i, r := range results {
 		if r.Pubkey != pubkeys[i] || !r.Result.Valid() {
-			return fmt.Errorf("%w: result %.20q for key %.100q, expected one for %s",
+			return fmt.Errorf("%w: got result %.20q for key %.100q, expected a valid result for key %s",
 				ErrAnswer, r.Result, r.Pubkey, pubkeys[i])
 		}
 	}

@@ -84,9 +84,19 @@ func (d proxyDialer) dialTLS(ctx context.Context, _, address string) (net.Conn, 
 	// Wrap the proxy's error only if it is a certificate error, which says something about the
 	// server. The proxy's other errors must not affect the decision to retry.
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](proxied.err); ok {
-		return nil, fmt.Errorf("through the proxy %s: %w; directly: %w", via.Host, proxied.err, direct.err)
+		return nil, fmt.Errorf(
+			"connect through the proxy %s: %w; connect directly: %w",
+			via.Host,
+			proxied.err,
+			direct.err,
+		)
 	}
-	return nil, fmt.Errorf("through the proxy %s: %s; directly: %w", via.Host, proxied.err.Error(), direct.err)
+	return nil, fmt.Errorf(
+		"connect through the proxy %s: %s; connect directly: %w",
+		via.Host,
+		proxied.err.Error(),
+		direct.err,
+	)
 }
 
 // connectInBackground connects in the background. If the context ends before the caller has
@@ -155,7 +165,7 @@ func (d proxyDialer) openSOCKS(ctx context.Context, via *url.URL, address string
 	}
 	withContext, ok := socks.(proxy.ContextDialer)
 	if !ok {
-		return nil, errors.New("the SOCKS dialer cannot time out")
+		return nil, errors.New("the SOCKS dialer does not support timeouts")
 	}
 	return withContext.DialContext(ctx, "tcp", address)
 }

@@ -313,7 +313,7 @@ func (s *callState) timeoutError(cause error) error {
 	what := ErrUnavailable
 	why := s.failureToReport()
 	if s.beaconFailure != nil {
-		what = unavailableError("no beacon node of the servers could answer")
+		what = unavailableError("none of the servers' beacon nodes could answer")
 		why = s.beaconFailure
 	}
 	// A no-leader answer is the most useful reason, because the other failures may just be failed

@@ -55,7 +55,7 @@ func checkAllocation(clusterID string, asked wire.AllocationRequest, minFence in
 	case int64(len(a.Keys)) < asked.Keys:
 		return fmt.Errorf("%w: %d keys, expected %d", ErrAnswer, len(a.Keys), asked.Keys)
 	case a.Fence < minFence:
-		return fmt.Errorf("%w: it has fence %d, but an earlier answer had %d: the server's state is outdated",
+		return fmt.Errorf("%w: it has fencing token %d, but an earlier answer had %d: the server's state is outdated",
 			ErrAnswer, a.Fence, minFence)
 	}
 	return nil
@@ -93,7 +93,7 @@ func openKeys(
 		return nil, fmt.Errorf("%w: invalid secrets", ErrAnswer)
 	}
 	if secrets.Fence != fence {
-		return nil, fmt.Errorf("%w: the secrets have fence %d, but the allocation has fence %d",
+		return nil, fmt.Errorf("%w: the secrets have fencing token %d, but the allocation has fencing token %d",
 			ErrAnswer, secrets.Fence, fence)
 	}
 	if len(secrets.Keys) != len(pubkeys) {

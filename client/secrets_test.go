@@ -107,7 +107,7 @@ func TestAllocationRejectsInconsistentAnswers(t *testing.T) {
 			o.Fence = 4
 			i.Fence = 4
 		}, "an earlier answer had 5"},
-		{"fences differ", func(_ *wire.Allocation, i *wire.AllocationSecrets) { i.Fence++ }, "fence"},
+		{"fences differ", func(_ *wire.Allocation, i *wire.AllocationSecrets) { i.Fence++ }, "fencing token"},
 		{"other order outside", func(o *wire.Allocation, _ *wire.AllocationSecrets) {
 			slices.Reverse(o.Keys)
 		}, "expected one for"},

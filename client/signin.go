@@ -52,7 +52,7 @@ func (c *Client) BeginSignIn(ctx context.Context, port uint16) (*SignIn, error) 
 	}
 	base, err := parseServer(page.URL)
 	if err != nil {
-		return nil, fmt.Errorf("the server's sign-in page: %w", err)
+		return nil, fmt.Errorf("invalid URL of the server's sign-in page: %w", err)
 	}
 	s := &SignIn{client: c, state: rand.Text(), verifier: Token(oauth2.GenerateVerifier())}
 	attempt := url.Values{

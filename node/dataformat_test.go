@@ -134,8 +134,8 @@ func TestDamageOfTermAndVoteIsRefused(t *testing.T) {
 		"gone": {func(t *testing.T, path string) {
 			t.Helper()
 			require.NoError(t, os.Remove(filepath.Join(path, stablestore.File)))
-		}, stablestore.File + " with term and vote is missing"},
-		"empty":   {write(stablestore.File, ""), stablestore.File + " with term and vote is empty"},
+		}, stablestore.File + ", which stores the Raft term and vote, is missing"},
+		"empty":   {write(stablestore.File, ""), stablestore.File + ", which stores the Raft term and vote, is empty"},
 		"garbage": {write(stablestore.File, string(make([]byte, 1<<16))), stablestore.File},
 		"cut": {func(t *testing.T, path string) {
 			t.Helper()

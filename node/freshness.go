@@ -186,7 +186,7 @@ func (a freshnessAnswer) token() (*fsmpb.Token, error) {
 	}
 	token := new(fsmpb.Token)
 	if err := proto.Unmarshal(a.Token, token); err != nil {
-		return nil, fmt.Errorf("decode the leader's token: %w", err)
+		return nil, fmt.Errorf("decode the token returned by the leader: %w", err)
 	}
 	return token, nil
 }

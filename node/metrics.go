@@ -54,7 +54,7 @@ func newMetrics() *metrics {
 		commandDuration: histogram("command_duration_seconds",
 			"Time from proposing a command to its outcome.", shortBuckets),
 		entryCommands: histogram("log_entry_commands",
-			"Commands that share a log entry.", prometheus.ExponentialBuckets(1, 2, 9)),
+			"Number of commands per log entry.", prometheus.ExponentialBuckets(1, 2, 9)),
 		commitDuration: histogram("commit_duration_seconds",
 			"Time from writing a log entry to its commit, on the leader.", shortBuckets),
 		applyDuration: histogram("apply_duration_seconds", "Time to apply a log entry, on the leader.",
@@ -176,16 +176,16 @@ var (
 		"Unix time at which this node's newest snapshot was created.")
 	descFiles = gauge.Desc("data_size_bytes",
 		"Size of the data folder, by content: log, snapshots, deposit-events, other.", "file")
-	descHangs = gauge.Desc("disk_hangs", "1 while the disk of the data folder does not answer.")
+	descHangs = gauge.Desc("disk_hangs", "1 while the disk of the data folder is unresponsive.")
 	descSync  = gauge.Desc("disk_sync_seconds",
-		"Time of a sync in the data folder: the median of the last five writes.")
+		"Median sync duration of the last five writes to the data folder.")
 	descPatience = gauge.Desc("timeout_factor",
 		"Factor by which this node has lengthened its heartbeat timeout because of overload.")
 	descMembers = gauge.Desc("members", "Members in this node's Raft configuration, by vote: yes, no.", "vote")
 	descLag     = gauge.Desc("member_lag_entries",
-		"Log entries that a member has not applied yet, on the leader.", "member")
+		"Log entries that a member has not applied yet. Reported by the leader.", "member")
 	descSilent = gauge.Desc("member_silent",
-		"1 if a member did not answer the leader's last request, on the leader.", "member")
+		"1 if a member did not answer the leader's last request. Reported by the leader.", "member")
 )
 
 // Metrics returns the collector of the node's counters and gauges.

@@ -13,7 +13,7 @@ import (
 // ErrWrongNetwork means that this node's flags name a different Ethereum network than the one
 // recorded in the cluster's data. The node still votes. It leads if no other node can, so that an
 // admin can correct the recorded network, but it signs, pays and assigns nothing.
-var ErrWrongNetwork = errors.New("this node's flags and its data name different networks")
+var ErrWrongNetwork = errors.New("this node's flags and its stored data specify different networks")
 
 // NetworkCheck names the readiness check that fails while [Config.Network] contradicts the state.
 const NetworkCheck = "network"
@@ -40,8 +40,12 @@ func (n *Node) checkFlags(view *fsm.View) error {
 	if n.cfg.Network == nil || !view.Contradicts(n.cfg.Network) {
 		return nil
 	}
-	return fmt.Errorf("%w: the flags have %s, the data has %s; see \"A member has another network\" in the runbook",
-		ErrWrongNetwork, fsm.DescribeNetwork(n.cfg.Network), fsm.DescribeNetwork(view.Network()))
+	return fmt.Errorf(
+		"%w: the flags specify %s, the data specifies %s; see \"A member has another network\" in the runbook",
+		ErrWrongNetwork,
+		fsm.DescribeNetwork(n.cfg.Network),
+		fsm.DescribeNetwork(view.Network()),
+	)
 }
 
 // networkCheck ignores [Config.CheckChain]. A reset of the chain affects all members at once, and
@@ -50,7 +54,7 @@ func (n *Node) networkCheck() Check {
 	if err := n.checkFlags(n.View()); err != nil {
 		return Check{Name: NetworkCheck, Detail: err.Error()}
 	}
-	return Check{Name: NetworkCheck, OK: true, Detail: "the flags do not contradict the data"}
+	return Check{Name: NetworkCheck, OK: true, Detail: "the configured network does not conflict with the stored data"}
 }
 
 const networkInterval = 500 * time.Millisecond

@@ -232,7 +232,14 @@ func (n *Node) awaitRunning() error {
 	case <-done:
 		return nil
 	case <-time.After(n.cfg.CommitTimeout):
-		return fmt.Errorf("%w: %s", errStuck, cmp.Or(n.activeControllers(), "none; Raft never answered a log entry"))
+		return fmt.Errorf(
+			"%w: %s",
+			errStuck,
+			cmp.Or(
+				n.activeControllers(),
+				"no controller is running, but Raft never returned the result of a log entry",
+			),
+		)
 	}
 }
 

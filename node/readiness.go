@@ -71,10 +71,10 @@ func (n *Node) leaderDetail(s Status) string {
 	case s.ElectedID == "":
 		return "no leader known"
 	case s.ElectedID != s.NodeID:
-		return s.ElectedID + " was elected but has no session yet"
+		return s.ElectedID + " was elected but has no leadership session yet"
 	}
 	reason, ok := n.mayLead()
-	return fmt.Sprintf("%s was elected but has no session: %s", s.ElectedID, pick(ok, "starting", reason))
+	return fmt.Sprintf("%s was elected but has no leadership session: %s", s.ElectedID, pick(ok, "starting", reason))
 }
 
 // caughtUpCheck passes once the node has applied everything that was committed when it first heard
@@ -122,7 +122,7 @@ func processorCheck(share float64) Check {
 	return Check{
 		Name:   "processor",
 		OK:     share <= maxWaitShare,
-		Detail: fmt.Sprintf("waits for a processor %.0f %% of the time", 100*share),
+		Detail: fmt.Sprintf("waiting for CPU %.0f %% of the time", 100*share),
 	}
 }
 

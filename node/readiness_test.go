@@ -209,7 +209,7 @@ func TestReadinessOfASingleSealedNode(t *testing.T) {
 		for _, c := range m.Checks() {
 			details[c.Name] = c.Detail
 		}
-		require.Equal(t, m.ID()+" was elected but has no session: no key file", details["leader"])
+		require.Equal(t, m.ID()+" was elected but has no leadership session: no key file", details["leader"])
 		require.Contains(t, details["caught-up"], "waiting for a leader")
 		require.NotContains(t, details["caught-up"], " of 0 ")
 	})
@@ -223,9 +223,9 @@ func TestLeaderDetailNamesTheLeader(t *testing.T) {
 		for want, s := range map[string]Status{
 			"no leader known": {},
 			"led by n2":       {LeaderID: "n2", ElectedID: "n2", LeaderAPI: "http://x"},
-			"leader n2 has not announced its URL yet":     {LeaderID: "n2", ElectedID: "n2"},
-			"n2 was elected but has no session yet":       {ElectedID: "n2"},
-			"n1 was elected but has no session: starting": {NodeID: "n1", ElectedID: "n1"},
+			"leader n2 has not announced its URL yet":                {LeaderID: "n2", ElectedID: "n2"},
+			"n2 was elected but has no leadership session yet":       {ElectedID: "n2"},
+			"n1 was elected but has no leadership session: starting": {NodeID: "n1", ElectedID: "n1"},
 		} {
 			require.Equal(t, want, m.leaderDetail(s))
 		}

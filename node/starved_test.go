@@ -60,7 +60,7 @@ func TestSlowLeaderSurvivesFailedTicks(t *testing.T) {
 func TestLackOfProcessorTimeIsReported(t *testing.T) {
 	t.Parallel()
 	require.True(t, processorCheck(0.25).OK)
-	require.Equal(t, Check{Name: "processor", Detail: "waits for a processor 75 % of the time"}, processorCheck(0.75))
+	require.Equal(t, Check{Name: "processor", Detail: "waiting for CPU 75 % of the time"}, processorCheck(0.75))
 }
 
 func TestNodeThatReplaysItsLogIsNotStuck(t *testing.T) {

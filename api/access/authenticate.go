@@ -38,9 +38,9 @@ func (g *Gate) authenticate(r *http.Request, remote string, rule Rule) (Caller, 
 
 func (g *Gate) noCredentials(remote string) error {
 	return g.Deny(remote, "no-credentials",
-		challengeProblem("", "send the header Authorization: "+
-			"Bearer <token>; most HTTP clients drop it after a redirect to the leader: avoid the "+
-			"redirect with the header X-Keysteward-Forward: true, or use curl --location-trusted"))
+		challengeProblem("", "send the header Authorization: Bearer <token>. Most HTTP clients drop this header "+
+			"after a redirect to the leader: avoid the redirect with the header X-Keysteward-Forward: true, "+
+			"or use curl --location-trusted"))
 }
 
 func (g *Gate) callerOfCertificate(certificate *x509.Certificate, remote string, rule Rule) (Caller, error) {

@@ -10,8 +10,9 @@ import (
 )
 
 // RenewCertificate says how to replace a client certificate.
-const RenewCertificate = "keysteward tls client, in the folder that has the CA's key; for the chart's administrator, " +
-	"read the Secret RELEASE-admin again, and see Certificates in docs/start/kubernetes.md if it was not renewed"
+const RenewCertificate = "keysteward tls client, in the folder that has the CA's key. For the Helm chart's admin " +
+	"certificate, read the Secret RELEASE-admin again. If the Secret was not renewed, see Certificates in " +
+	"docs/start/kubernetes.md"
 
 // CallerCertificate says when a client certificate was last used at the API of any member.
 type CallerCertificate struct {

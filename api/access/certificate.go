@@ -54,7 +54,7 @@ type certificateEntry struct {
 
 // OpenCertificateRoles reads the file; its errors wrap [ErrCertificateRoles].
 func OpenCertificateRoles(path string, log *slog.Logger) (*CertificateRoles, error) {
-	file, err := watchFile("file of certificates' roles", path, log, parseCertificateRoles)
+	file, err := watchFile("certificate roles file", path, log, parseCertificateRoles)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCertificateRoles, err)
 	}

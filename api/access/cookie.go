@@ -119,8 +119,8 @@ func (c *Cookies) New(r *http.Request, name string, value any, life time.Duratio
 	}
 	if len(text) > maxCookie {
 		return nil, problem.New(problem.TooMany,
-			"the session needs a cookie of %d bytes for the caller's names, but browsers keep only %d: "+
-				"sign in with a token",
+			"the session cookie needs %d bytes to hold the caller's names, but browsers store at most %d: sign in "+
+				"with a token",
 			len(text), maxCookie)
 	}
 	cookie := ExpiredCookie(r, name) //nolint:gosec // ExpiredCookie sets the attributes

@@ -212,7 +212,12 @@ func (g *Gate) checkRateLimit(c Caller) error {
 	if wait == 0 {
 		return nil
 	}
-	p := problem.New(problem.TooManyRequests, "%s sends more than %d requests per second", c.Name, g.cfg.RateLimit)
+	p := problem.New(
+		problem.TooManyRequests,
+		"%s exceeded the limit of %d requests per second",
+		c.Name,
+		g.cfg.RateLimit,
+	)
 	p.Retry = wait
 	return g.denyCaller(c, c.Remote, tooManyRequests, p)
 }

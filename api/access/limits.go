@@ -90,7 +90,7 @@ func (g *Gate) LimitChanges(c Caller, o Object) error {
 	}
 	if wait := g.limits.changes.Take(c.Key(), o.Namespace, o.Pod, time.Now()); wait > 0 {
 		return g.denyTemporarily(c.Remote, tooManyChanges, wait,
-			"%s allocates, releases or renews too often for pod %s/%s: repeat the request later",
+			"%s sends too many allocate, release or renew requests for pod %s/%s: repeat the request later",
 			c.Name, o.Namespace, o.Pod)
 	}
 	return nil

@@ -112,11 +112,14 @@ func parseUserRoles(data []byte) (none parsedFile[[]userEntry], _ error) {
 			return none, fmt.Errorf("%s: role %s must be admin, operator, auditor, viewer or user",
 				entry(), textfile.Quote(string(e.Role)))
 		case e.Role == RoleUser && len(e.Namespaces)+len(e.Projects)+len(e.Pools) > 0:
-			return none, fmt.Errorf("%s: remove namespaces, projects and pools: "+
-				"the role user gets its access only from the identities of clouds",
+			return none, fmt.Errorf("%s: remove namespaces, projects and pools: the role user gets access only "+
+				"through the identities listed in logical clouds",
 				entry())
 		case e.Combine && e.onlyLimit() == "":
-			return none, fmt.Errorf("%s: combine needs exactly one of namespaces, projects and pools", entry())
+			return none, fmt.Errorf(
+				"%s: combine needs exactly one of the fields namespaces, projects and pools",
+				entry(),
+			)
 		case limitsErr != nil:
 			return none, fmt.Errorf("%s: %w", entry(), limitsErr)
 		}

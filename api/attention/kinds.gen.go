@@ -7,7 +7,7 @@ var (
 	AccessSpansPools = declare(Kind{
 		code: "access-spans-pools", severity: "warning", area: "keys",
 		alert: "KeystewardNeedsAttention", runbook: "by-alert",
-		when: "a rule of `--pods`, or a token for a namespace or pod, [names no pool](access.md#pods) and has access to several",
+		when: "a rule of `--pods`, or a token for a namespace or pod, [names no pool](access.md#pods) and has access to several pools",
 	})
 	AttestationRefused = declare(Kind{
 		code: "attestation-refused", severity: "critical", area: "keys",
@@ -17,7 +17,7 @@ var (
 	AttestationUnconfirmed = declare(Kind{
 		code: "attestation-unconfirmed", severity: "warning", area: "keys",
 		alert: "KeystewardAttestationsUnconfirmed", runbook: "attestations-are-not-confirmed",
-		when: "a member has signed attestations for 30 seconds while too few beacon nodes answered, has signed disputed ones with `--confirm-mode warn`, or refuses votes because its beacon nodes do not answer or repeatedly lack the block",
+		when: "a member has signed attestations for 30 seconds while too few beacon nodes answered, has signed disputed attestations with `--confirm-mode warn`, or refuses attestations because its beacon nodes do not answer or repeatedly lack the block",
 	})
 	BackupFailing = declare(Kind{
 		code: "backup-failing", severity: "warning", area: "cluster",
@@ -29,7 +29,7 @@ var (
 		alert: "KeystewardBeaconNodeDown", runbook: "by-alert",
 		when: "the leader has been unable to use one of its beacon nodes for 30 seconds, or for 15 minutes if that node is syncing",
 		notes: []string{
-			"It also names a beacon node whose head is [behind](../validators/deposits.md#several-beacon-nodes).",
+			"This item also reports a beacon node whose head is [behind](../validators/deposits.md#several-beacon-nodes).",
 		},
 	})
 	BeaconNodeDiffers = declare(Kind{
@@ -73,7 +73,7 @@ var (
 	CertificateAuthority = declare(Kind{
 		code: "certificate-authority", severity: "critical", area: "cluster",
 		alert: "KeystewardNeedsAttention", runbook: "a-certificate-authority-is-unsuitable",
-		when: "a member's CAs are unsuitable: a caller's certificate would be accepted as a member's, or a key usage is missing",
+		when: "a member's CAs are unsuitable: a client certificate would be accepted as a member certificate, or a key usage is missing",
 	})
 	CertificateExpiring = declare(Kind{
 		code: "certificate-expiring", severity: "warning", area: "cluster",
@@ -88,7 +88,7 @@ var (
 	ChainWithoutBlocks = declare(Kind{
 		code: "chain-without-blocks", severity: "warning", area: "keys",
 		alert: "KeystewardNeedsAttention", runbook: "the-chain-has-no-blocks",
-		when: "a custom network has no blocks an epoch after genesis, or has no recent blocks while keys wait for a check or because of a restore",
+		when: "a custom network has no blocks one epoch after genesis, or has no recent blocks while keys are waiting for the activity check or after a restore",
 	})
 	ClientCertificate = declare(Kind{
 		code: "client-certificate", severity: "warning", area: "keys",
@@ -98,7 +98,7 @@ var (
 	ClientOutdated = declare(Kind{
 		code: "client-outdated", severity: "warning", area: "keys",
 		alert: "KeystewardProposalsFailing", runbook: "blocks-are-lost",
-		when: "a pod asks with a [superseded fork version](../validators/forks.md#a-client-that-misses-a-fork), or attests but asks for none of [the messages of Gloas](../validators/forks.md#clients-that-sign-gloas-blocks-remotely)",
+		when: "a pod sends signing requests with a [superseded fork version](../validators/forks.md#a-client-that-misses-a-fork), or attests but never requests signatures for [the messages of Gloas](../validators/forks.md#clients-that-sign-gloas-blocks-remotely)",
 	})
 	CloudFailed = declare(Kind{
 		code: "cloud-failed", severity: "warning", area: "clouds",
@@ -113,7 +113,7 @@ var (
 	CloudWaiting = declare(Kind{
 		code: "cloud-waiting", severity: "warning", area: "clouds",
 		alert: "KeystewardNeedsAttention", runbook: "by-alert",
-		when: "a logical cloud has waited in a cluster for a minute",
+		when: "a logical cloud has been waiting to become ready in a cluster for a minute",
 	})
 	ConfirmationDiffers = declare(Kind{
 		code: "confirmation-differs", severity: "warning", area: "cluster",
@@ -130,7 +130,7 @@ var (
 		alert: "KeystewardDepositsWait", runbook: "by-alert",
 		when: "deposits have [waited](../runbook.md#deposits-wait) for 30 seconds",
 		notes: []string{
-			"The item waits 15 to 60 minutes if the reason is syncing or indexing. Limits that you set count only while pods wait.",
+			"The item appears only after 15 to 60 minutes if the reason is syncing or indexing. A limit that you set raises the item only while pods are waiting for keys.",
 		},
 	})
 	DutiesMissed = declare(Kind{
@@ -141,9 +141,9 @@ var (
 	DutiesUnknown = declare(Kind{
 		code: "duties-unknown", severity: "warning", area: "keys",
 		alert: "KeystewardNeedsAttention", runbook: "by-alert",
-		when: "for an epoch, a usable beacon node has not answered about duties, or the chain has had too few votes to end a quarantine",
+		when: "for one epoch, a usable beacon node has not answered requests about duties, or the chain has had too few votes to end a quarantine",
 		notes: []string{
-			"It is also listed after two epochs without an answer about forks, finality or queued deposits.",
+			"It is also listed if forks, finality or queued deposits cannot be read for two epochs.",
 		},
 	})
 	EntryIgnored = declare(Kind{
@@ -159,7 +159,7 @@ var (
 	ExitOverdue = declare(Kind{
 		code: "exit-overdue", severity: "warning", area: "keys",
 		alert: "KeystewardNeedsAttention", runbook: "an-exit-is-overdue",
-		when: "the chain lacks a [submitted exit](../validators/validators.md#voluntary-exit) after four epochs; one item for each pool",
+		when: "a [submitted exit](../validators/validators.md#voluntary-exit) is still not on the chain after four epochs; one item for each pool",
 	})
 	ExitRefused = declare(Kind{
 		code: "exit-refused", severity: "warning", area: "keys",
@@ -172,16 +172,16 @@ var (
 	FeeRecipient = declare(Kind{
 		code: "fee-recipient", severity: "critical", area: "keys",
 		alert: "KeystewardNeedsAttention", runbook: "fees-go-to-another-address",
-		when: "within the last 15 minutes, a pod has asked for a signature with a [fee recipient](../validators/pools.md#fee-recipient) that differs from its pool's, and has not used the right one since",
+		when: "within the last 15 minutes, a pod has requested a signature with a [fee recipient](../validators/pools.md#fee-recipient) other than its pool's, and has not used the correct address since",
 		notes: []string{
 			"A pod of a shared pool has one epoch to correct it.",
-			"In the two epochs after the address changes, this raises only `signing-failed`.",
+			"For two epochs after the pool's address changes, a wrong fee recipient raises only `signing-failed`.",
 		},
 	})
 	ForkUnknown = declare(Kind{
 		code: "fork-unknown", severity: "critical", area: "keys",
 		alert: "KeystewardForkUnsupported", runbook: "a-fork-is-not-supported",
-		when: "this version does not know the chain's fork, or [one of the next 14 days](../validators/forks.md#later-forks)",
+		when: "this version does not support the chain's current fork, or [a fork that is due within 14 days](../validators/forks.md#later-forks)",
 	})
 	ForkUnprepared = declare(Kind{
 		code: "fork-unprepared", severity: "warning", area: "keys",
@@ -211,12 +211,12 @@ var (
 	KeysIdle = declare(Kind{
 		code: "keys-idle", severity: "critical", area: "keys",
 		alert: "KeystewardDutiesMissed", runbook: "duties-are-missed",
-		when: "active validators with free keys missed two epochs",
+		when: "active validators whose keys no pod holds missed two epochs",
 	})
 	KeysLackCopies = declare(Kind{
 		code: "keys-lack-copies", severity: "warning", area: "keys",
 		alert: "KeystewardKeysUnserved", runbook: "shared-keys-lack-clients",
-		when: "for 5 minutes some keys have been in fewer working pods than `copies`",
+		when: "for 5 minutes, some keys have been served by fewer working pods than `copies`",
 		notes: []string{
 			"The item appears two epochs later if a pod has not attested yet and no pod is broken.",
 		},
@@ -229,7 +229,7 @@ var (
 	KeysUnserved = declare(Kind{
 		code: "keys-unserved", severity: "critical", area: "keys",
 		alert: "KeystewardKeysUnserved", runbook: "shared-keys-lack-clients",
-		when: "for 30 seconds some keys of a [shared pool](../validators/shared-pools.md#when-pods-change) have been in no working pod",
+		when: "for 30 seconds, no working pod has served some keys of a [shared pool](../validators/shared-pools.md#when-pods-change)",
 		notes: []string{
 			"The item appears two epochs later if a pod has not attested yet and no pod is broken.",
 		},
@@ -275,7 +275,7 @@ var (
 	MemberKEK = declare(Kind{
 		code: "member-kek", severity: "warning", area: "cluster",
 		alert: "KeystewardSealed", runbook: "nodes-are-sealed",
-		when: "for 30 seconds, an unsealed member has had an unavailable key-encryption key, or none that would unseal it again",
+		when: "for 30 seconds, an unsealed member has had an unavailable key-encryption key, or no key that would unseal it after a restart",
 	})
 	MemberLagging = declare(Kind{
 		code: "member-lagging", severity: "warning", area: "cluster",
@@ -290,7 +290,7 @@ var (
 	MemberPeers = declare(Kind{
 		code: "member-peers", severity: "warning", area: "cluster",
 		alert: "KeystewardNeedsAttention", runbook: "by-alert",
-		when: "the cluster has several members, but one member's `--peers` and their series name no other member",
+		when: "the cluster has several members, but one member finds none of the others in its `--peers` or among the names that continue their numbering",
 	})
 	MemberSealed = declare(Kind{
 		code: "member-sealed", severity: "warning", area: "cluster",
@@ -310,7 +310,7 @@ var (
 	MemberUndialable = declare(Kind{
 		code: "member-undialable", severity: "warning", area: "cluster",
 		alert: "KeystewardMemberUndialable", runbook: "a-member-cannot-be-dialed",
-		when: "a member can connect to another one but not the reverse, or two running voters have not reached each other for 30 seconds",
+		when: "connections between two members work in only one direction, or two running voters have not reached each other for 30 seconds",
 	})
 	MemberUnreachable = declare(Kind{
 		code: "member-unreachable", severity: "warning", area: "cluster",
@@ -320,14 +320,14 @@ var (
 	NetworkReset = declare(Kind{
 		code: "network-reset", severity: "critical", area: "cluster",
 		alert: "KeystewardNeedsAttention", runbook: "the-network-was-reset",
-		when: "a beacon node of a custom network has the cluster's root and fork version, but a different genesis time",
+		when: "a beacon node of a custom network has the cluster's genesis validators root and fork version, but a different genesis time",
 	})
 	NoLeader = declare(Kind{
 		code: "no-leader", severity: "critical", area: "cluster",
 		alert: "KeystewardNoLeader", runbook: "no-leader",
-		when: "the node has had no leader for 5 seconds, or since its start if no other member has one",
+		when: "the node has had no leader for 5 seconds, or has had no leader since it started while no other member has a leader either",
 		notes: []string{
-			"A removed node that still runs reports this item at once, with the text that it was removed.",
+			"A removed node that is still running reports this item immediately, with a message that it was removed.",
 		},
 	})
 	PayloadLost = declare(Kind{
@@ -343,7 +343,7 @@ var (
 	PodSkipsDuties = declare(Kind{
 		code: "pod-skips-duties", severity: "warning", area: "keys",
 		alert: "KeystewardKeysUnserved", runbook: "shared-keys-lack-clients",
-		when: "a pod of a shared pool [leaves blocks, keys or sync duties to others](../validators/shared-pools.md#results-of-a-pod)",
+		when: "a pod of a shared pool [leaves blocks, keys or sync duties to other pods](../validators/shared-pools.md#results-of-a-pod)",
 	})
 	PodWaiting = declare(Kind{
 		code: "pod-waiting", severity: "warning", area: "keys",
@@ -353,14 +353,14 @@ var (
 	PoolStopped = declare(Kind{
 		code: "pool-stopped", severity: "critical", area: "keys",
 		alert: "KeystewardPoolStopped", runbook: "duties-are-missed",
-		when: "no key of a pool attested in the last epoch that was read, or for four epochs if the pool has fewer than four keys",
+		when: "no key of a pool attested in the last checked epoch, or in the last four epochs if the pool has fewer than four keys",
 	})
 	ProposalsFailing = declare(Kind{
 		code: "proposals-failing", severity: "critical", area: "keys",
 		alert: "KeystewardProposalsFailing", runbook: "blocks-are-lost",
 		when: "a pool lost three blocks or payloads within an hour, or two in a row",
 		notes: []string{
-			"Five good blocks in a row end the item. At the next loss, all losses of the hour count again.",
+			"The item ends after five successful blocks in a row. If another block or payload is lost, all losses of the last hour count again.",
 		},
 	})
 	QuarantineUnproven = declare(Kind{
@@ -376,12 +376,12 @@ var (
 	RestoreDisputes = declare(Kind{
 		code: "restore-disputes", severity: "warning", area: "cluster",
 		alert: "KeystewardNeedsAttention", runbook: "restore-a-backup",
-		when: "a restore withholds access that the backup grants to pools or clouds, until they are applied again",
+		when: "a restore withholds access that the backup grants to pools or clouds, until those pools or clouds are applied again",
 	})
 	RestoreRedirects = declare(Kind{
 		code: "restore-redirects", severity: "critical", area: "cluster",
 		alert: "KeystewardNeedsAttention", runbook: "restore-a-backup",
-		when: "a pool's fee recipient or withdrawal address differs between a restored backup and the state that it replaced, and the pool was not applied since",
+		when: "a pool's fee recipient or withdrawal address differs between a restored backup and the state that it replaced, and the pool has not been applied since",
 	})
 	RestoreUnconfirmed = declare(Kind{
 		code: "restore-unconfirmed", severity: "critical", area: "cluster",
@@ -433,7 +433,7 @@ var (
 			"It is listed at once for `malformed` and `invalid`, and after 15 minutes for `not-in-share`.",
 			"It is listed after a minute for `clock-differs`, `late-request`, `unauthenticated`, `unknown-key`, `no-share`, and for limits other than `--rate-limit`.",
 			"It ends two epochs after the last refusal, or after a minute for `no-share`.",
-			"Refusals that an unconfirmed restore causes raise no item.",
+			"Refusals caused by an unconfirmed restore raise no item.",
 		},
 	})
 	SigningPaused = declare(Kind{
@@ -449,10 +449,10 @@ var (
 	SourceNotJustified = declare(Kind{
 		code: "source-not-justified", severity: "critical", area: "keys",
 		alert: "KeystewardNeedsAttention", runbook: "keys-wait-for-the-chain",
-		when: "for two epochs the chain has stayed below the [source that moved or restored keys need](../validators/validators.md#when-the-chain-does-not-justify), or below the [source in new files for keystores](../validators/validators.md#in-the-file-for-keystores)",
+		when: "for two epochs, the chain's justified epoch has been lower than the [source epoch that moved or restored keys need](../validators/validators.md#when-the-chain-does-not-justify), or lower than the [source epoch in new slashing protection files for keystores](../validators/validators.md#in-the-file-for-keystores)",
 		notes: []string{
-			"There is one item for each pool. It [stands for](#items-and-their-causes) the items about a pod or pool only if all keys of that pod or pool wait.",
-			"A separate item covers all pods with keystores, and stands for no other item.",
+			"There is one item for each pool. It [replaces](#items-and-their-causes) the other items about a pod or pool only if all keys of that pod or pool are waiting.",
+			"A separate item covers all pods with keystores, and does not replace any other item.",
 		},
 	})
 	StakeChangeIgnored = declare(Kind{
@@ -463,7 +463,7 @@ var (
 	StateRolledBack = declare(Kind{
 		code: "state-rolled-back", severity: "critical", area: "cluster",
 		alert: "KeystewardNeedsAttention", runbook: "volumes-were-rolled-back",
-		when: "the leader found a scheduled backup that is ahead of its state",
+		when: "the leader found a scheduled backup that is newer than the cluster's state",
 	})
 	TokenExpired = declare(Kind{
 		code: "token-expired", severity: "critical", area: "keys",
@@ -473,7 +473,7 @@ var (
 	TokenExpiring = declare(Kind{
 		code: "token-expiring", severity: "warning", area: "cluster",
 		alert: "KeystewardTokenEnds", runbook: "a-token-expires",
-		when: "a pod's token, or any other token in use, is in the [last sixth of its life](access.md#expiry) or has expired",
+		when: "a pod's token, or any other token in use, is in the [last sixth of its lifetime](access.md#expiry) or has expired",
 	})
 	TokenReviewsFail = declare(Kind{
 		code: "token-reviews-fail", severity: "critical", area: "cluster",

@@ -83,7 +83,7 @@ func kubeconfigOfPerson(c *httpserver.Call) (access.Object, error) {
 		who += ", who has no verified email address,"
 	}
 	return access.Object{}, c.Deny("identity", problem.New(problem.Forbidden,
-		"%s is not %s of logical cloud %s/%s, or is suspended there: ask its operator; %s",
+		"%s is not %s of logical cloud %s/%s, or is suspended in that cloud: ask the cloud's operator; %s",
 		who, what, names[0], names[1], teamHint(c.Caller.Person, names[0], names[1])))
 }
 

@@ -144,7 +144,7 @@ func readCloud(c *httpserver.Call, body *jsonbody.Object, k *fsmpb.LogicalCloud)
 	}
 	k.Namespace = spec.Text("namespace")
 	if k.GetNamespace() == "" {
-		spec.Fail("namespace", "required: expected the cloud's namespace in each cluster")
+		spec.Fail("namespace", "required: specify the namespace that the cloud uses in each cluster")
 	}
 	checkCloudNamespace(spec, k.GetNamespace())
 	user := spec.Object("user")

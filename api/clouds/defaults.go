@@ -102,8 +102,11 @@ func defaultsRemarks(k *fsmpb.LogicalCloud) (list []string) {
 			case limited && value == "":
 				missing = append(missing, name)
 			case exceeds(value, hard):
-				list = append(list, fmt.Sprintf("quota %s rejects pods with the default %s: it exceeds %s=%s",
-					metadataName(q), value, name, hard))
+				list = append(
+					list,
+					fmt.Sprintf("quota %s rejects pods that use the default value %s, which exceeds %s=%s",
+						metadataName(q), value, name, hard),
+				)
 			}
 		}
 		if len(missing) > 0 {

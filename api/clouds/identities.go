@@ -58,8 +58,8 @@ func readIdentities(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.LogicalC
 		}
 		if old[user] == nil && !c.OffersOIDC() {
 			all.Fail(problem.QuoteName(user),
-				"the user would lose its credentials, but sign-in is not configured: "+
-					"first set --oidc-issuer on the servers")
+				"an identity replaces the user's credentials with sign-in, but sign-in is not configured: first "+
+					"set --oidc-issuer on the servers")
 		}
 	}
 	if len(users) == 0 && c.Node().View().Meta().GetFeatureLevel() < fsm.HoldLevel {
@@ -71,7 +71,7 @@ func readIdentities(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.LogicalC
 const maxGroupBytes = 255
 
 func readIdentity(o *jsonbody.Object) *fsmpb.Identity {
-	o.RefuseEmpty("suspended", "the person would have access")
+	o.RefuseEmpty("suspended", "the person would not be suspended and would have access")
 	id := &fsmpb.Identity{
 		Email:     o.Text("email"),
 		Subject:   o.Text("subject"),

@@ -208,7 +208,7 @@ func (got *kubeconfigState) addCluster(v *fsm.View, want kubeconfigRequest, refe
 	case controller.IsUntried(cluster):
 		got.pending = cmp.Or(got.pending, &wire.PendingKubeconfig{
 			Reference: reference, Step: wire.CloudStepApply, Reason: string(wire.CloudStepApply),
-			Message: "the leader is trying the cluster's new kubeconfig",
+			Message: "the leader is testing the cluster's new kubeconfig",
 		})
 	case want.exec, isValid(row, now), hasAccount(v, row):
 		if warning := kubeconfigWarning(v, row, now); warning != "" {

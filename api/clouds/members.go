@@ -57,7 +57,7 @@ func memberNames(o *jsonbody.Object, field string) []string {
 // is not nil, they must be users and groups of the cloud k.
 func readSubjects(o *jsonbody.Object, k *fsmpb.LogicalCloud) (users, groups []string) {
 	if !o.HasValue("users") && !o.HasValue("groups") {
-		const effect = "all users and groups of the cloud would get it"
+		const effect = "the access would be granted to all users and groups of the cloud"
 		o.RefuseEmpty("users", effect)
 		o.RefuseEmpty("groups", effect)
 	}

@@ -84,7 +84,7 @@ func teamHint(person *access.User, project, cloud string) string {
 			"sign in again with keysteward login, and if that does not help, contact an operator"
 	}
 	if person.OmittedGroups == 0 {
-		return "if you have just joined its team, sign in again with keysteward login"
+		return "if you have just joined the cloud's team, sign in again with keysteward login"
 	}
 	return fmt.Sprintf("%d of your groups did not fit into your session: "+
 		"to include the groups of this cloud, run keysteward login --prefer-cloud %s/%s",

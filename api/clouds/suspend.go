@@ -122,9 +122,10 @@ func (s *suspender) renamedSubjects(v *fsm.View, t *auditTrail) (subjects []stri
 // remainingAccess returns the ways in which the person may still have access, each with its remedy.
 func (s *suspender) remainingAccess(v *fsm.View, t *auditTrail, renamed []string) (gaps []string) {
 	if s.person.Email != "" && len(s.subjects) == 0 && s.anyPersonLacksAnAddress(v) {
-		return []string{"no known person has this address, and the identity provider returns no address for some " +
-			"people: check that --oidc-scopes includes email, suspend the person with --subject, and then resume " +
-			"the address. Until then, people without an address cannot sign in if the provider's UserInfo fails"}
+		return []string{"no known person has this email address, and the identity provider returns no address for " +
+			"some people. Check that --oidc-scopes includes email, suspend the person with --subject, and " +
+			"then lift the suspension of the address. Until then, people without an address cannot sign in " +
+			"while the provider's UserInfo endpoint fails"}
 	}
 	for _, subject := range s.subjects {
 		keepsClouds := !v.IsSuspended("", subject)

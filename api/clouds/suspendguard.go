@@ -38,10 +38,10 @@ func (s *Service) refuseLockout(c *httpserver.Call, p wire.Person) error {
 	if isSubject || !s.givesNoAddresses(c, view) {
 		return nil
 	}
-	return problem.New(problem.WrongState, "%s was not suspended: the identity provider returns no email addresses, "+
-		"so nobody could sign in whenever its UserInfo fails. "+
-		"Suspend the person's subject instead, with keysteward people suspend --subject SUBJECT. "+
-		"You can find the subject at the provider, or as the caller in keysteward audit list",
+	return problem.New(problem.WrongState, "%s was not suspended: the identity provider returns no email "+
+		"addresses, so suspending an address would block all sign-ins whenever the provider's UserInfo "+
+		"endpoint fails. Suspend the person's subject instead, with keysteward people suspend --subject "+
+		"SUBJECT. You can find the subject at the provider, or as the caller in keysteward audit list",
 		problem.Quote(p.Email))
 }
 

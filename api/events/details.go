@@ -47,7 +47,7 @@ var proofPhrases = map[string]string{
 	fsmpb.Proof_KIND_POD_TERMINATED.String(): "terminated in Kubernetes, as seen by ",
 	fsmpb.Proof_KIND_OUT_OF_SERVICE.String(): "Kubernetes node out of service, as seen by ",
 	fsmpb.Proof_KIND_LEASE_EXPIRED.String():  "lease expired in ",
-	fsmpb.Proof_KIND_REMOTE_SIGNER.String():  "refused from now on by the ",
+	fsmpb.Proof_KIND_REMOTE_SIGNER.String():  "further signing is refused by the ",
 }
 
 // searchedDetail does the part of [detailOf] that is cheap enough for a search through all records.

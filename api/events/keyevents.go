@@ -99,8 +99,8 @@ func historyGaps(view *fsm.View, found fsm.KeyRecords) []string {
 	}
 	if found.Unlisted != nil {
 		notes = append(notes,
-			fmt.Sprintf("Pods and their events up to %s may be missing, "+
-				"because audit records list keys only from feature level %d on.",
+			fmt.Sprintf("Pods and their events up to %s may be missing, because audit records did not list keys "+
+				"before feature level %d.",
 				recordTime(found.Unlisted), fsm.HistoryLevel))
 	}
 	return append(notes, "The log does not record which pods of a shared pool served a key. "+

@@ -61,7 +61,7 @@ func Body[T any](c *Call) (*T, error) {
 	if c.body != nil {
 		body, isT := c.body.(*T)
 		if !isT {
-			return nil, errors.New("request body read as two types")
+			return nil, errors.New("the request body was already decoded into a different type")
 		}
 		return body, nil
 	}

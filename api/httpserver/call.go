@@ -212,7 +212,7 @@ func (c *Call) Guard() (release func(), err error) {
 	select {
 	case guarded <- struct{}{}:
 	case <-c.Context().Done():
-		return nil, fmt.Errorf("wait for the change of another limited caller: %w", c.Context().Err())
+		return nil, fmt.Errorf("wait for another limited caller's change to finish: %w", c.Context().Err())
 	}
 	release = func() { <-guarded }
 	if err := c.Barrier(); err != nil {

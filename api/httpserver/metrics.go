@@ -29,7 +29,7 @@ func newMetrics(s *Server) (*metrics, error) {
 		}, []string{"route", "method"}),
 	}
 	held := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "keysteward_http_held_requests", Help: "Held requests, which wait for keys.",
+		Name: "keysteward_http_held_requests", Help: "Requests that are being held open while they wait for keys.",
 	}, func() float64 { return float64(s.holds.count()) })
 	open := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "keysteward_http_connections", Help: "Open connections.",

@@ -91,7 +91,7 @@ func (s *Server) sendRecord(ctx context.Context, address string, cmd *fsmpb.Comm
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusNoContent { // A leader of 0.10.0 or older answers 404.
-		return fmt.Errorf("the leader at %s answered the record with status %d", address, answer.StatusCode)
+		return fmt.Errorf("the leader at %s returned status %d for the audit record", address, answer.StatusCode)
 	}
 	return nil
 }

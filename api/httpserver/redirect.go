@@ -77,7 +77,7 @@ func (s *Server) redirectToLeader(r *http.Request) *problem.Problem {
 	switch {
 	case status.LeaderID == "" && status.ElectedID != "" && !status.IsLeader:
 		return problem.New(problem.NoLeader,
-			"node %s was elected but has no leadership session: see its /readyz", status.ElectedID)
+			"node %s was elected but is not acting as the leader: see its /readyz", status.ElectedID)
 	case status.IsLeader || status.LeaderID == "" || status.LeaderID == status.NodeID:
 		return problem.New(problem.NoLeader, "no leader is ready")
 	case status.LeaderAPI == "":

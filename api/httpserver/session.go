@@ -116,8 +116,8 @@ func (a Access) NoSessions() Access {
 func CheckRoutes(routes []Route) error {
 	for _, r := range routes {
 		if r.access.sessions == sessionsUndeclared {
-			return fmt.Errorf("route %s %s does not say whether browser sessions may use it: "+
-				"add WithSessions or NoSessions to its access",
+			return fmt.Errorf("route %s %s does not declare whether browser sessions may use it: add WithSessions "+
+				"or NoSessions to its access",
 				r.Method, r.Path)
 		}
 	}

@@ -21,7 +21,8 @@ var (
 	descLeader    = gauge.Desc("leader", "1 while this node is the leader.")
 	descApplied   = gauge.Desc("applied_index", "Raft index of the state on this node.")
 	descTolerance = gauge.Desc("failure_tolerance",
-		"Voters that can fail before the cluster stops. Only the leader knows which are unreachable or sealed.")
+		"Number of voters that can fail before the cluster stops. Only the leader accounts for unreachable or "+
+			"sealed voters.")
 	descAudit     = gauge.Desc("audit_last_seq", "Sequence number of the newest audit record.")
 	descAuditKept = gauge.Desc("audit_records", "Audit records kept in the state.")
 	descTokens    = gauge.Desc("tokens", "Access tokens in the cluster state.")
@@ -30,9 +31,10 @@ var (
 	descRestore   = gauge.Desc("restore_open",
 		"1 while a restored backup is not confirmed: keys stay with their holders and no deposits are made.")
 	descRestoreMissing = gauge.Desc("restore_missing",
-		"Checks that must end before a restore can be confirmed, by kind.", "code")
+		"Checks that must finish before a restore can be confirmed, by kind.", "code")
 	descGrave = gauge.Desc("grave_changes_total",
-		"Changes of addresses, moved and exported keys, new admin tokens and restores, in the whole cluster.", "kind")
+		"Security-sensitive changes in the whole cluster: changed addresses, moved or exported keys, new admin "+
+			"tokens and restores.", "kind")
 	descBuild = gauge.Desc("build_info", "1, with the program version as a label.", "version")
 )
 

@@ -33,22 +33,22 @@ func (s *Service) setNetwork(c *httpserver.Call, body wire.Network) (httpserver.
 		return httpserver.Answer{}, problem.BadField("genesisTime", "must not be negative")
 	case body == wire.Network{}:
 		return httpserver.Answer{}, problem.BadField("chainId",
-			"required without genesisValidatorsRoot and genesisTime")
+			"required unless genesisValidatorsRoot or genesisTime is set")
 	}
 	set := &fsmpb.SetNetwork{Network: &fsmpb.Network{
 		ChainId: uint64(body.ChainID), GenesisValidatorsRoot: root, GenesisTime: uint64(body.GenesisTime),
 	}}
 	if seconds := set.GetNetwork().GetGenesisTime(); seconds != 0 && !s.knowsGenesisTime(seconds) {
 		return httpserver.Answer{}, problem.New(problem.WrongState,
-			"the flags and beacon nodes of leader %s do not have genesis time %d, "+
-				"and only custom networks record a genesis time: use the time that a beacon node returns at "+
+			"neither the flags nor the beacon nodes of leader %s confirm genesis time %d, and only custom networks "+
+				"record a genesis time: use the time that a beacon node returns at "+
 				"/eth/v1/beacon/genesis", c.Node().Status().NodeID, seconds)
 	}
 	if networksDiffer(s.cfg.Network, set.GetNetwork()) {
 		return httpserver.Answer{}, problem.New(problem.WrongState,
-			"the flags of leader %s specify %s, so with %s it would stop signing, paying and assigning keys: "+
-				"check that this is the right cluster; "+
-				"if the recorded network is wrong, first restart all members with the flags of the right network",
+			"the flags of leader %s specify %s, so recording %s would stop the leader from signing, paying "+
+				"deposits and assigning keys. Check that this is the right cluster. If the recorded network "+
+				"is wrong, first restart all members with the flags of the right network",
 			c.Node().Status().NodeID, fsm.DescribeNetwork(s.cfg.Network), fsm.DescribeNetwork(set.GetNetwork()))
 	}
 	if _, err := c.Propose(fsmpb.NewCommand(set)); err != nil {

@@ -18,7 +18,7 @@ func (s *Service) confirmRestore(c *httpserver.Call, body wire.RestoreWord) (htt
 				"that /v1/allocations lists for them")
 	}
 	if body.Number < 1 {
-		return httpserver.Answer{}, problem.BadField("number", "expected the number from /v1/restore")
+		return httpserver.Answer{}, problem.BadField("number", "expected the restore number from /v1/restore")
 	}
 	confirmation := &fsmpb.ConfirmRestore{
 		Number:            uint64(body.Number),

@@ -50,7 +50,7 @@ func kekDispute(view *fsm.View, id string) string {
 		return fmt.Sprintf("was removed after the backup, "+
 			"and can decrypt new backups until it is removed again (%v)", err)
 	}
-	return "was removed after the backup: the leader removes it again"
+	return "was removed after the backup: the leader will remove it again"
 }
 
 func poolDispute(p *fsmpb.Pool) (details []string) {
@@ -66,12 +66,15 @@ func poolDispute(p *fsmpb.Pool) (details []string) {
 			field, orNone(saved[field]), orNone(earlier[field]), orNone(now[field])))
 	}
 	if fsm.WithdrawalAddressReverted(p) {
-		details = append(details, "nothing new is paid to either withdrawal address until you choose one")
+		details = append(
+			details,
+			"no new deposits or top-ups are made for either withdrawal address until you choose one",
+		)
 	}
 	if d.GetUnordered() {
 		details = append(details,
-			"the cluster cannot tell which version you chose last, "+
-				"so these changes may have been made in the opposite order")
+			"the cluster cannot determine which version you chose last, so these changes may have been made in the "+
+				"opposite order")
 	}
 	return details
 }
@@ -85,7 +88,7 @@ func settingsInForce(p *fsmpb.Pool) fieldTexts {
 func cloudDispute(c *fsmpb.LogicalCloud) (details []string) {
 	withheld := c.GetDisputed().GetWithheld()
 	if slices.Contains(withheld, fsm.WithheldAll) {
-		details = append(details, "is terminated, because all access that it grants in the backup was revoked later")
+		details = append(details, "is terminated, because all the access that it granted was revoked after the backup")
 	} else {
 		details = append(details, "not as in the backup: "+strings.Join(withheld, ", "))
 	}

@@ -10,7 +10,7 @@ import (
 var (
 	descAttention   = gauge.Desc("attention", "Items that need attention, as this node sees them.", "code", "severity")
 	descTokenExpiry = gauge.Desc("token_expiry_timestamp_seconds",
-		"When an access token of the attention list expires, or has expired.", "id", "name", "role")
+		"Expiry time of each access token that has an attention item.", "id", "name", "role")
 )
 
 type collector struct{ service *Service }

@@ -15,7 +15,7 @@ type resultColumn struct {
 
 var resultColumns = []resultColumn{
 	{"Keys in use", "", keysInUse},
-	{"Sole keys", "Keys that no other pod without faults serves", func(r *wire.PodResults) string {
+	{"Sole keys", "Keys that are not served by any other fault-free pod", func(r *wire.PodResults) string {
 		return groupDigits(r.SoleKeys)
 	}},
 	{"Blocks asked", "", func(r *wire.PodResults) string { return formatPartOf(r.BlocksAsked, r.BlocksDue) }},

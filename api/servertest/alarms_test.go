@@ -223,7 +223,7 @@ var alarmScenarios = map[string]struct {
 		"fork-unprepared", func(w *alarmWorld) {
 			w.publishGloas(13)
 			w.run(1)
-			w.requireForkCause("Beacon nodes that lack the fork .*: 127.0.0.1")
+			w.requireForkCause("Beacon nodes that would leave the chain, because .*: 127.0.0.1")
 			require.Len(w, w.overview().Chain.ScheduledForks, 1)
 			w.configure("GLOAS_FORK_EPOCH", epochInDays(12))
 			w.run(1)
@@ -281,7 +281,7 @@ var alarmScenarios = map[string]struct {
 		w.Must("fork-unprepared")
 		w.configure("GAS_LIMIT_SCHEDULE", []jsonObject{{"EPOCH": epochInDays(13), "GAS_LIMIT": "200000000"}})
 		w.run(1)
-		w.requireForkCause("overrides the network's 200000000: main")
+		w.requireForkCause("overrides the network's gas limit of 200000000: main")
 		w.changePool(func(s *fsmpb.PoolSettings) { s.GasLimit = 0 })
 		w.requireAttention("")
 	}},

@@ -162,7 +162,7 @@ func TestOverviewShowsHowAttestationsAreConfirmed(t *testing.T) {
 				Last:      now,
 			},
 		}})
-		require.Regexp(h, "Beacon node b counts against .* Wait until it has caught up",
+		require.Regexp(h, "Beacon node b counts as a vote against signing .* Wait until it has caught up",
 			h.requireAttention("attestation-refused")[0].Action)
 		confirmation.Views = []beacon.View{
 			{Host: "a", State: beacon.ViewAgrees},

@@ -112,7 +112,7 @@ func TestNoLeaderWithoutSession(t *testing.T) {
 	h.node.status.ElectedID = "node-a"
 	require.Empty(t, read[wire.Cluster](t, h.get("/v1/cluster")).Leader)
 	p := requireProblem(t, h.get("/v1/keys"), 503, problem.NoLeader, "")
-	require.Contains(t, p.Detail, "node node-a was elected but has no leadership session")
+	require.Contains(t, p.Detail, "node node-a was elected but is not acting as the leader")
 }
 
 // Load balancers use HEAD: same status and headers as GET, no body.

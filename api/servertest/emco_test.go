@@ -74,7 +74,7 @@ func TestCloudDefaultsOfContainers(t *testing.T) {
 		` => "defaultLimits":{"cpu":"2"}
 		200 GET CLOUDS/d/status => "kind":"default-limit"
 		202 POST CLOUDS/d/update => do not specify limits.memory,
-		200 GET CLOUDS/d/status => with the default 2: it exceeds cpu=1.5
+		200 GET CLOUDS/d/status => that use the default value 2, which exceeds cpu=1.5
 		200 PUT ` + cloud(`,"defaultLimits":{"cpu":"1","memory":"1Mi"}`) + `
 		202 POST CLOUDS/d/update`)
 	require.NotContains(t,

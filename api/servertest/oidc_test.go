@@ -160,7 +160,7 @@ func TestFailedOIDCSignInIsExplained(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"role":"admin"}`: "matches everyone", `{"group":"g","role":"pod"}`: "must be admin",
 		`{"group":"g","role":"admin","namespace":["a"]}`: "namespace",
-		`{"group":"g","role":"user","projects":["a"]}`:   "only from the identities of clouds",
+		`{"group":"g","role":"user","projects":["a"]}`:   "only through the identities listed in logical clouds",
 		`{"group":"g","role":"admin","combine":true}`:    "combine needs exactly one",
 		`{"group":"g ","role":"admin"}`:                  "remove the spaces",
 	} {

@@ -228,7 +228,7 @@ func TestQuarantineWaitsForTheChainWithABeaconNode(t *testing.T) {
 	h.imports(secret)
 	k := h.key(secret)
 	h.confirm(access.RoleOperator, k.Pubkey, k.Fence)
-	require.Contains(t, h.key(secret).RestsUntil, "two epochs without activity")
+	require.Contains(t, h.key(secret).RestsUntil, "inactive on the chain for two epochs")
 	h.signedElsewhere(k.Pubkey)
 	require.Contains(t, h.requireAttention("key-runs-elsewhere")[0].Text, k.Pubkey)
 	require.EqualValues(t, 7, h.key(secret).ActiveEpoch)
@@ -278,7 +278,7 @@ func TestOverviewShowsChainDutiesOrElseSignatures(t *testing.T) {
 		refusing := report
 		own.Store(&report)
 		h.advance(5 * time.Second)
-		require.Contains(h, h.requireAttention("keys-idle duties-missed")[1].Text, "was not asked")
+		require.Contains(h, h.requireAttention("keys-idle duties-missed")[1].Text, "received no signing requests")
 		o := h.overview()
 		require.Equal(h, []any{int64(5), 1, 0},
 			[]any{o.ChainDuties.Day.Attested, len(o.ChainDuties.Upcoming), o.Duties.SilentKeys})

@@ -79,7 +79,11 @@ func TestQuarantineAfterRelease(t *testing.T) {
 
 	h.release("default", "web-0", s.Allocation.Fence, "&podUid=uid-1&confirmStopped=true")
 	s = read[wire.PodStatus](t, h.get("/v1/allocations/default/web-0"))
-	require.Equal(t, "6m24s more of cluster time have passed; proof by the-operator", s.Allocation.RestsUntil)
+	require.Equal(
+		t,
+		"6m24s more of cluster time have passed; termination was proven by the-operator",
+		s.Allocation.RestsUntil,
+	)
 	h.node.Must(fsmpb.NewCommand(&fsmpb.Tick{ElapsedMs: 60_000}))
 	s = read[wire.PodStatus](t, h.get("/v1/allocations/default/web-0"))
 	require.Contains(t, s.Allocation.RestsUntil, "5m24s more")

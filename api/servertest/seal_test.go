@@ -157,7 +157,7 @@ func TestSealChangesOnASealedNode(t *testing.T) {
 	require.Equal(t, http.StatusOK, w.Code)
 	found := read[wire.SealVerification](t, w)
 	require.False(t, found.Keys[0].Ok)
-	require.Contains(t, found.Keys[0].Detail, "does not open the keyring")
+	require.Contains(t, found.Keys[0].Detail, "cannot decrypt the keyring")
 }
 
 func TestSealVerifyChecksAKEK(t *testing.T) {

@@ -65,7 +65,7 @@ func (s *Server) forwardReport(
 	if json.Unmarshal(body, &report) != nil || !isValidReport(&report) {
 		return none, &message.Error{
 			Kind:   message.Malformed,
-			Detail: "expected a report with a state and an optional pool name",
+			Detail: "expected a JSON status report with the pod's state and an optional pool name",
 		}
 	}
 	f.Pod, err = holder.PodIn(report.Pool)

@@ -78,7 +78,7 @@ func keysToConfirm(view *fsm.View, body wire.ChainConfirmation) (_ *fsmpb.Confir
 func (s *Service) addAgreedChain(ctx context.Context, command *fsmpb.ConfirmChain) error {
 	if s.cfg.AgreedChain == nil {
 		return problem.New(problem.NoBeaconNode,
-			"the servers need a beacon node to learn the justified epoch: start them with --beacon-api")
+			"the servers need a beacon node to read the justified epoch: start them with --beacon-api")
 	}
 	chain, err := s.requireChain()
 	if err != nil {

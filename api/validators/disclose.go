@@ -50,7 +50,7 @@ func (s *Service) encryptKeys(
 	for i, key := range keys {
 		public := key.PublicKey()
 		if !bytes.Equal(public[:], pubkeys[i]) {
-			return wire.Sealed{}, fmt.Errorf("index %d (imported: %t) gives %s, not key %x",
+			return wire.Sealed{}, fmt.Errorf("the secret at index %d (imported: %t) gives public key %s, not key %x",
 				named[i].GetIndex(), named[i].GetImported(), public, pubkeys[i])
 		}
 		secrets.Keys = append(secrets.Keys, wire.KeySecret{

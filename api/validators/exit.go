@@ -44,8 +44,8 @@ func errRestoreOpen() error {
 
 func errNoBeaconNode() error {
 	return problem.New(problem.NoBeaconNode,
-		"the servers have no beacon node: start them with --beacon-api, "+
-			"or specify the validator index to only sign the exit, and submit it elsewhere")
+		"the servers have no beacon node: start them with --beacon-api, or specify the validator index to sign the "+
+			"exit without submitting it, and then submit it elsewhere")
 }
 
 // exitingKey parses a public key and looks it up, after confirming that this node is the leader.

@@ -117,7 +117,7 @@ func (s *Service) confirmStopped(c *httpserver.Call, body wire.StoppedKey) (http
 	}
 	if body.Fence < 1 {
 		return httpserver.Answer{}, problem.BadField("fence",
-			"%d is not the fencing token of a key: expected a number from 1", body.Fence)
+			"%d is not the fencing token of a key: expected 1 or greater", body.Fence)
 	}
 	fence := uint64(body.Fence)
 	checkChain := s.cfg.KeyDuties != nil && !body.WithoutChainCheck &&
@@ -181,7 +181,7 @@ func showImported(w *wire.Key, k *fsmpb.Key) {
 	w.RestsUntil = quarantineEnd(k)
 	w.ActiveEpoch = httpserver.Int(k.GetProof().GetActiveEpoch())
 	if fsm.IsUnplaced(k) {
-		w.RestsUntil += "; and until an admin names its pool with keysteward keys move"
+		w.RestsUntil += "; and until an admin assigns it to a pool with keysteward keys move"
 	}
 	if fsm.WaitsForDeposit(k) {
 		w.RestsUntil += "; and until a final deposit for it is found on the chain, " +
@@ -196,7 +196,7 @@ func quarantineEnd(k *fsmpb.Key) string {
 	case k.GetRestored() && k.GetProof() == nil:
 		return "until the restore is confirmed: run keysteward restore status"
 	case k.GetRestored():
-		return "until the wait after the restore confirmation ends"
+		return "until the waiting period after the restore confirmation ends"
 	case k.GetProof() == nil:
 		return "until an operator confirms that no other validator uses it: run keysteward keys confirm-stopped"
 	case fsm.IsContradicted(k):
@@ -205,8 +205,9 @@ func quarantineEnd(k *fsmpb.Key) string {
 			k.GetProof().GetActiveEpoch())
 	case fsm.WaitsForChain(k):
 		return fmt.Sprintf(
-			"until the wait after the confirmation by %s ends, and the chain has shown two epochs without activity",
+			"until the waiting period after the confirmation by %s ends, and the key has been inactive on the "+
+				"chain for two epochs",
 			k.GetProof().GetBy())
 	}
-	return fmt.Sprintf("until the wait after the confirmation by %s ends", k.GetProof().GetBy())
+	return fmt.Sprintf("until the waiting period after the confirmation by %s ends", k.GetProof().GetBy())
 }

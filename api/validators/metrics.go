@@ -24,11 +24,11 @@ var (
 	descPoolKeys  = gauge.Desc("pool_keys", "Keys by pool and state, if there are named pools.", "pool", "state")
 	descPoolPods  = gauge.Desc("pool_pods", "Pods of a shared pool: ready, failed, leaving or silent.", "pool", "state")
 	descUnserved  = gauge.Desc("pool_unserved_keys",
-		"Keys of a shared pool that are in no working pod. Only the leader reports this.", "pool")
+		"Keys of a shared pool that no working pod serves. Only the leader reports this.", "pool")
 	descLacking = gauge.Desc("pool_keys_lacking_copies",
-		"Keys of a shared pool that are in too few working pods. Only the leader reports this.", "pool")
+		"Keys of a shared pool that too few working pods serve. Only the leader reports this.", "pool")
 	descOneGroup = gauge.Desc("pool_keys_in_one_group",
-		"Keys of a shared pool that depend on one of its groups. Only the leader reports this.", "pool")
+		"Keys of a shared pool whose working pods are all in the same group. Only the leader reports this.", "pool")
 	descExits = gauge.Desc("pool_exits_today",
 		"Validators whose exit was signed or requested within 24 hours of cluster time.", "pool")
 	descAwaited  = gauge.Desc("exits_awaited", "Submitted exits that the beacon chain does not show yet.")

@@ -222,7 +222,10 @@ func (s *Service) signDepositData(
 func (s *Service) offeredData(c *httpserver.Call) (httpserver.Answer, error) {
 	from, err := strconv.ParseUint(cmp.Or(c.Query.Get("from"), "0"), 10, 63)
 	if err != nil {
-		return httpserver.Answer{}, problem.BadField("from", "expected the value of next in the previous page")
+		return httpserver.Answer{}, problem.BadField(
+			"from",
+			"expected the value of the field \"next\" from the previous page",
+		)
 	}
 	view, pool, err := s.beginOffer(c)
 	if err != nil {

@@ -31,7 +31,7 @@ func queryCursor(c *httpserver.Call) ([]byte, error) {
 func queryFence(c *httpserver.Call) (uint64, error) {
 	n, err := strconv.ParseUint(c.Query.Get("fence"), 10, 64)
 	if err != nil || n > math.MaxInt64 {
-		return 0, problem.BadField("fence", "%s is not a fencing token: expected a number from 0",
+		return 0, problem.BadField("fence", "%s is not a fencing token: expected 0 or greater",
 			problem.Quote(c.Query.Get("fence")))
 	}
 	return n, nil

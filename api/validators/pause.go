@@ -125,8 +125,8 @@ func checkPodNames(c access.Caller, targets []*fsmpb.PauseTarget) error {
 		return nil
 	}
 	return problem.BadField("targets.pods",
-		"the names of the pods have %d bytes together, but a caller with limits may give at most %d: "+
-			"divide the pods among several requests", size, maxPausedNames)
+		"the pod names total %d bytes, but a caller with limited access may send at most %d: divide the pods among "+
+			"several requests", size, maxPausedNames)
 }
 
 func denyPause(c *httpserver.Call, t *fsmpb.PauseTarget) error {

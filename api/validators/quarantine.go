@@ -43,7 +43,7 @@ func RestsUntil(m *fsmpb.Meta, a *fsmpb.Allocation) string {
 	if a.GetProof() == nil {
 		return "there is proof of termination, such as " + strings.Join(quarantineEndings(m, a), ", or ")
 	}
-	return quarantineEndings(m, a)[0] + " have passed; proof by " + a.GetProof().GetBy()
+	return quarantineEndings(m, a)[0] + " have passed; termination was proven by " + a.GetProof().GetBy()
 }
 
 // quarantineEndings lists the events that would end a quarantine, the most likely first. The same

@@ -78,8 +78,8 @@ func (s *Service) checkRequest(c *httpserver.Call, r allocationBody) error {
 	}
 	if r.SlashingProtection && s.cfg.Chain == nil {
 		return problem.New(problem.NoWatermarks,
-			"slashingProtection: start the servers with --network, "+
-				"or for a custom network with --genesis-time and --genesis-validators-root")
+			"slashingProtection requires the network's parameters: start the servers with --network, or for a "+
+				"custom network with --genesis-time and --genesis-validators-root")
 	}
 	if r.Recipient == nil {
 		return nil

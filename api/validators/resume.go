@@ -20,7 +20,7 @@ func resumeDeposits(c *httpserver.Call, body wire.SeenStop) (httpserver.Answer, 
 	}
 	if body.ChainID < 1 || body.Nonce < 0 {
 		return httpserver.Answer{}, problem.BadField("nonce",
-			"expected a chain ID from 1 and a nonce from 0, got %d and %d",
+			"expected a chain ID of at least 1 and a nonce of at least 0, got %d and %d",
 			body.ChainID, body.Nonce)
 	}
 	if err := c.Barrier(); err != nil {

@@ -62,6 +62,7 @@ func refuseRetiringOnlyCopy(c *httpserver.Call, pubkey []byte) error {
 		return nil
 	}
 	return problem.New(problem.OnlyCopy,
-		"key 0x%x: %s. Use force only if you have its keystore elsewhere; keysteward keys export writes one",
+		"key 0x%x: %s. Use force only if you have its keystore elsewhere; you can create a keystore with "+
+			"keysteward keys export",
 		pubkey, strings.Join(conditions.Warnings(conditions.Retire, facts), "; "))
 }

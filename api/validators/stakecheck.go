@@ -72,12 +72,12 @@ func (s *Service) previewStake(c *httpserver.Call, body wire.StakeOperation) (ht
 
 // keepRunningWarning says until when a validator can have duties if it exits now.
 func (s *Service) keepRunningWarning(c *httpserver.Call) string {
-	const warning = "keep the validator running until its key is retired: a sync committee can need it "
+	const warning = "keep the validator running until its key is retired: it can have sync committee duties "
 	if s.cfg.Beacon != nil && s.cfg.Chain != nil {
 		if rules, err := s.cfg.Beacon.Rules(c.Context()); err == nil {
 			end := rules.SyncDutyEnd(s.cfg.Chain.epochAt(time.Now()) + rules.ExitDelay)
 			return warning + "after its exit, until " +
-				s.cfg.Chain.startOf(end).Format(time.RFC3339) + ", or later if the exit has to wait"
+				s.cfg.Chain.startOf(end).Format(time.RFC3339) + ", or later if the exit is delayed"
 		}
 	}
 	return warning + "for up to 512 epochs after its exit (55 hours on public networks)"

@@ -44,7 +44,7 @@ func answerWithheld(view *fsm.View, body allocationBody, refusal *fsm.Refusal) (
 		reason.Code = reasonQuarantine
 	case fsm.StaleFence, fsm.KeyInUse:
 		return httpserver.Answer{}, problem.New(problem.OutcomeUnknown,
-			"the pod has just lost a key: repeat the request")
+			"one of the pod's keys has just become unavailable: repeat the request")
 	default:
 		return httpserver.Answer{}, refusal
 	}

@@ -64,7 +64,12 @@ func (r Recipient) Seal(info, plaintext []byte) (Sealed, error) {
 // Open decrypts a message that was sealed with the same info.
 func (s Sealed) Open(private hpke.PrivateKey, info []byte) ([]byte, error) {
 	if s.Kem != int(private.KEM().ID()) {
-		return nil, fmt.Errorf("message for KEM %d, key for KEM %d: %w", s.Kem, private.KEM().ID(), ErrSealed)
+		return nil, fmt.Errorf(
+			"the message uses KEM %d, but the key uses KEM %d: %w",
+			s.Kem,
+			private.KEM().ID(),
+			ErrSealed,
+		)
 	}
 	plaintext, err := hpke.Open(private, hpke.HKDFSHA256(), hpke.AES256GCM(), info, s.Ciphertext)
 	if err != nil {

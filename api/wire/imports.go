@@ -42,7 +42,7 @@ func AppendImport(plaintext []byte, pubkey [importPubkey]byte, secret []byte) ([
 func ImportRecords(plaintext []byte) (n int, records iter.Seq2[[importPubkey]byte, []byte], err error) {
 	n = len(plaintext) / ImportRecord
 	if n == 0 || n > MaxImport || len(plaintext)%ImportRecord != 0 {
-		return 0, nil, fmt.Errorf("%w: %d bytes: expected %d for each of 1 to %d keys",
+		return 0, nil, fmt.Errorf("%w: got %d bytes, expected %d bytes per key and 1 to %d keys",
 			ErrImport, len(plaintext), ImportRecord, MaxImport)
 	}
 	return n, func(yield func([importPubkey]byte, []byte) bool) {

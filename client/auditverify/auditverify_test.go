@@ -215,7 +215,7 @@ func TestManipulatedFilesAreDetected(t *testing.T) {
 		"no record":            {slices.Concat(lines(text, 1, 4), []byte("{}\n")), "line 5"},
 		"another gap": {
 			slices.Concat(lines(text, 1, 4), gapLine(t, audit.Gap{First: 6, Last: 7}), lines(text, 8, 12)),
-			"a gap from record 6",
+			"a gap that starts at record 6",
 		},
 		"history": {
 			slices.Concat(other.Lines(), gapLine(t, audit.Gap{First: 1, Last: 0, Reason: "another one"}), text),

@@ -158,7 +158,10 @@ func (v *clusterVerifier) verifyHead(page wire.AuditPage) error {
 	}
 	v.Head = v.chain.Head()
 	if head.String() != v.Head.String() {
-		return &audit.BrokenError{Seq: v.Head.Seq, Why: fmt.Sprintf("the cluster's head is %s", head)}
+		return &audit.BrokenError{
+			Seq: v.Head.Seq,
+			Why: fmt.Sprintf("the record does not match the cluster's head %s", head),
+		}
 	}
 	return nil
 }

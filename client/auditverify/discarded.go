@@ -28,8 +28,9 @@ func (s *Shipped) reportDiscarded(r *Report, ofCluster []restore) {
 		seen[restored.head().String()] = true
 		r.Gaps = append(r.Gaps, s.lostBy(restored)...)
 		if !restored.sameCluster {
-			r.Notes = append(r.Notes, fmt.Sprintf("restore %d went into another cluster, which cannot know where the "+
-				"original log ended: only a saved head can prove that the files contain its end",
+			r.Notes = append(r.Notes, fmt.Sprintf("restore %d loaded the backup into another cluster, so the end "+
+				"of the original log is unknown: only a saved head can prove that the files contain the end "+
+				"of that log",
 				restored.number))
 		}
 	}
@@ -64,7 +65,7 @@ func (s *Shipped) lostBy(r restore) []audit.Gap {
 	}
 }
 
-const endsEarly = "the files end before the discarded log did"
+const endsEarly = "the files end before the last record of the discarded log"
 
 // lostOfOtherCluster is lostBy for a restore that replaced another cluster, usually a new and empty
 // one. That cluster's log is no part of this one, so files need not have it. But if they have its

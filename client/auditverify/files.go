@@ -130,7 +130,7 @@ func (r *fileReader) readFile(f File) error {
 		firstLine = false
 	}
 	if firstLine {
-		return fmt.Errorf("%w: the file is empty: it was truncated, or just rotated; omit a rotated file",
+		return fmt.Errorf("%w: the file is empty: it was truncated or just rotated (if it was rotated, omit it)",
 			ErrIncomplete)
 	}
 	return nil
@@ -171,7 +171,10 @@ func (r *fileReader) readGap(g audit.Gap, firstLine bool) error {
 		r.replaceHistory(fmt.Errorf("%w: after record %d: %s", ErrDifferent, r.chain.Head().Seq, g.Reason))
 	}
 	if want := r.chain.Head().Seq + 1; r.begun && g.First != want && (!firstLine || g.First < want) {
-		broken := &audit.BrokenError{Seq: want, Why: fmt.Sprintf("found a gap from record %d instead", g.First)}
+		broken := &audit.BrokenError{
+			Seq: want,
+			Why: fmt.Sprintf("expected this record, but found a gap that starts at record %d", g.First),
+		}
 		if !firstLine || g.First != 1 {
 			return broken
 		}

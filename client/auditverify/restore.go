@@ -115,8 +115,8 @@ func explainByRestore(ctx context.Context, source Source, heads []audit.Head, ca
 		record, err := client.AuditRecord(each)
 		r, ok := restoreOf(record)
 		if err == nil && ok && slices.ContainsFunc(heads, func(h audit.Head) bool { return h.Seq >= r.Seq }) {
-			return fmt.Errorf("%w. The cluster reports that %s. Records that it discarded are "+
-				"verified only with the audit files from before and after it (--file)", cause, r)
+			return fmt.Errorf("%w. The cluster reports that %s. To verify the records that the restore discarded, "+
+				"give the audit files from before and after the restore with --file", cause, r)
 		}
 	}
 	return cause

@@ -115,7 +115,7 @@ func TestRestoreHidesNoManipulation(t *testing.T) {
 		},
 		"discarded head, no file": {nil, []audit.Head{old.Head()}, "reports that restore 1, by ops"},
 		"its number used again":   {nil, []audit.Head{headOf(old.Records[7])}, "reports that restore 1, by ops"},
-		"only the old file":       {[][]byte{old.Lines()}, nil, "files from before and after it"},
+		"only the old file":       {[][]byte{old.Lines()}, nil, "files from before and after the restore"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

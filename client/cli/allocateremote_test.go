@@ -65,7 +65,7 @@ func TestRemoteSignerFlags(t *testing.T) {
 	sh := at(clienttest.Start(t, 1))
 	for want, args := range map[string][]string{
 		"only with Dirk":        allocateArgs("x", "a", "1", "vouch", "--remote-signer"),
-		"--kdf is for":          allocateArgs("x", "a", "1", "teku", "--remote-signer", "--kdf", "scrypt"),
+		"--kdf applies only to": allocateArgs("x", "a", "1", "teku", "--remote-signer", "--kdf", "scrypt"),
 		"needs --remote-signer": allocateArgs("x", "a", "1", "teku", "--signer-url", "http://a"),
 		"expected http://": allocateArgs("x", "a", "1", "teku", "--remote-signer",
 			"--signer-url", "127.0.0.1:9000"),

@@ -65,7 +65,7 @@ func TestAuditVerify(t *testing.T) {
 	require.Equal(t, said{
 		0,
 		"10 records of the cluster verified, from 1 to 10\n" +
-			"10 records of files verified, from 1 to 10; the cluster's newest is 10\n" +
+			"10 records verified in the files, from 1 to 10; the cluster's newest is 10\n" +
 			"the log is complete since 2030-01-02T03:04:06Z, from record 1\nhead: " +
 			log.Head().String() + "\n", "",
 	}, got)
@@ -75,7 +75,7 @@ func TestAuditVerify(t *testing.T) {
 
 	alone := shell{}
 	require.Equal(t, said{0, "note: not compared with a cluster: records after 10 may be missing\n" +
-		"10 records of files verified, from 1 to 10\n" +
+		"10 records verified in the files, from 1 to 10\n" +
 		"the files have no gap from record 1 (2030-01-02T03:04:06Z) to 10; " +
 		"to check for later records, repeat with --context NAME or --server\n" +
 		"head: " + log.Head().String() + "\n", ""},
@@ -111,7 +111,7 @@ func TestAuditVerifyDetectsTruncatedFiles(t *testing.T) {
 		"end": {
 			sh,
 			[]string{"--file", without(0, 8)},
-			ExitFailure, "15 records of files verified, from 1 to 15; the cluster's newest is 23\n",
+			ExitFailure, "15 records verified in the files, from 1 to 15; the cluster's newest is 23\n",
 			"the file ends at record 15, but the cluster's newest is 23: " +
 				"the file was truncated, or its node is stopped",
 		},
@@ -131,13 +131,13 @@ func TestAuditVerifyDetectsTruncatedFiles(t *testing.T) {
 			sh,
 			[]string{"--allow-gaps", "--file", without(9, 0)},
 			0,
-			"14 records of files verified, from 10 to 23; the cluster's newest is 23\nthe log is complete", "",
+			"14 records verified in the files, from 10 to 23; the cluster's newest is 23\nthe log is complete", "",
 		},
 		"empty": {sh, []string{"--file", without(23, 0)}, ExitFailure, "", "the file is empty"},
 		"alone, end": {
 			shell{},
 			[]string{"--file", without(0, 8)},
-			0, "records after 15 may be missing\n15 records of files verified, from 1 to 15\nthe files have no gap",
+			0, "records after 15 may be missing\n15 records verified in the files, from 1 to 15\nthe files have no gap",
 			"",
 		},
 		"alone, noted": {

@@ -237,7 +237,7 @@ func TestAllocateRejectsAnOlderFence(t *testing.T) {
 	fence = 8
 	got := sh.run(t, args...)
 	require.Equal(t, ExitFailure, got.code)
-	require.Contains(t, got.err, "fence 8, but an earlier answer had 9")
+	require.Contains(t, got.err, "fencing token 8, but an earlier answer had 9")
 	require.Equal(t, before, files(t, dir))
 	fence = 10
 	require.Zero(t, sh.run(t, args...).code)

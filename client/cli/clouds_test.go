@@ -179,7 +179,7 @@ func TestCloudCommandsCanBeRepeated(t *testing.T) {
 func TestChangesOfALiveCloudNeedAnUpdate(t *testing.T) {
 	t.Parallel()
 	_, sh := instantiated(t)
-	const hint = "keysteward clouds update shop web:\n  permission pods removed\n"
+	const hint = "keysteward clouds update shop web):\n  permission pods removed\n"
 	require.Contains(t, sh.run(t, "clouds", "permissions", "delete", "shop", "web", "pods").err, hint)
 	require.Contains(t, sh.do(t, "clouds status shop web"), hint)
 	require.NotContains(t, sh.do(t, "clouds roles add shop web view --update", "clouds status shop web"),

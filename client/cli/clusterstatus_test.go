@@ -148,7 +148,7 @@ func TestClusterStatusShowsDifferentDepositSettings(t *testing.T) {
 	cluster.Terms = map[int]string{1: "amount-gwei=1", 2: "amount-gwei=2"}
 	got := at(cluster).run(t, "cluster", "status")
 	require.Zero(t, got.code, got.err)
-	require.Contains(t, got.out, "node-2 has different deposit settings: amount-gwei=1\n")
-	require.Contains(t, got.out, "node-3 has different deposit settings: amount-gwei=2\n")
+	require.Contains(t, got.out, "different deposit settings; node-2 has: amount-gwei=1\n")
+	require.Contains(t, got.out, "different deposit settings; node-3 has: amount-gwei=2\n")
 	require.NotContains(t, got.out, "node-1 has")
 }

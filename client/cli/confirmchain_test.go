@@ -124,5 +124,9 @@ func TestAllocateWarnsOfAFileThatStopsAttestations(t *testing.T) {
 	got = at(cluster).run(t, args...)
 	require.Zero(t, got.code, got.err)
 	require.Contains(t, got.err, "reported epoch 20 as justified, but the chain has justified only epoch 6")
-	require.Contains(t, got.err, "until the chain justifies epoch 20. Voting without the file can get its keys slashed")
+	require.Contains(
+		t,
+		got.err,
+		"until the chain justifies epoch 20. Attesting without the file can get the pod's keys slashed",
+	)
 }

@@ -37,7 +37,7 @@ func TestDepositDataMatchesGoldenFile(t *testing.T) {
 		require.Zero(t, got.code, got.err)
 		// The reference file has the deposit contract as its withdrawal address.
 		require.Equal(t, slices.Contains(args, address),
-			strings.Contains(got.err, "warning: do not pay this file"), got.err)
+			strings.Contains(got.err, "warning: do not pay the deposits in this file"), got.err)
 		require.Equal(t, slices.Contains(args, "--bls-withdrawal"), strings.Contains(got.err, "is burned"), got.err)
 		entries = append(entries, strings.TrimSuffix(strings.TrimPrefix(got.out, "["), "]"))
 	}
@@ -127,5 +127,5 @@ func TestDepositDataForCustomNetwork(t *testing.T) {
 	require.Empty(t, run("--network", "custom", "--fork-version", "0x10000038").err,
 		"a private chain need not get the Heze fork")
 	require.Contains(t, run("--network", "custom").err, "also give --fork-version")
-	require.Contains(t, run("--fork-version", "0x10000038").err, "hoodi has 0x10000910")
+	require.Contains(t, run("--fork-version", "0x10000038").err, "hoodi has fork version 0x10000910")
 }

@@ -38,10 +38,10 @@ func TestEraseNeedsBothConfirmations(t *testing.T) {
 	giveKeys(t, cluster, "web-0", 1)
 	sh := at(cluster)
 	for want, args := range map[string][]string{
-		"repeat with --keystores-opened":       {},
-		"confirm that with --keystores-opened": {"--yes"},
-		"not confirmed":                        {"--keystores-opened"},
-		"derived from the seed":                {"--keystores-opened", "--yes", cluster.Key(0).PublicKey().String()},
+		"repeat with --keystores-opened":  {},
+		"confirm with --keystores-opened": {"--yes"},
+		"not confirmed":                   {"--keystores-opened"},
+		"derived from the seed":           {"--keystores-opened", "--yes", cluster.Key(0).PublicKey().String()},
 	} {
 		sh.stdin = strings.NewReader("yes\n")
 		got := sh.run(t, append([]string{"keys", "erase", key}, args...)...)

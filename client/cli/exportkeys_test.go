@@ -93,7 +93,7 @@ func TestExportWithLostAnswerContinuesInItsFolderOnly(t *testing.T) {
 		return at(cluster).run(t,
 			append([]string{"keys", "export", key, "--layout", "teku", "--yes", "--out"}, args...)...)
 	}
-	require.Contains(t, export(first).err, "keep "+first)
+	require.Contains(t, export(first).err, "keep the folder "+first)
 	require.Contains(t, export(second).err, "already exported")
 	require.Zero(t, export(first).code)
 	require.Zero(t, export(second, "--again").code)

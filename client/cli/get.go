@@ -19,7 +19,7 @@ import (
 func getCommand(a *kit.App) *cobra.Command {
 	get := kit.Group("get", "List or show objects, as with kubectl get")
 	get.Aliases = []string{"ls", "list"}
-	get.Long = "List the objects of a kind, or show one as KIND NAME or KIND/NAME. Singular and plural\nmean the same."
+	get.Long = "List the objects of a kind, or show one as KIND NAME or KIND/NAME. KIND can be\nsingular or plural."
 	get.Example = "  keysteward get keys\n" +
 		"  keysteward get pod staking/validator-0\n  keysteward get cloud shop/web -o yaml"
 	return withKinds(a, get, keys.PodsCommand(a))
@@ -30,8 +30,9 @@ func getCommand(a *kit.App) *cobra.Command {
 // was typed.
 func describeCommand(a *kit.App) *cobra.Command {
 	describe := kit.Group("describe", "Show an object in detail, as with kubectl describe")
-	describe.Long = "Show an object as KIND NAME or KIND/NAME. A pod, key or pool is shown with its health\n" +
-		"and its latest epochs. It takes the same kinds and flags as keysteward get."
+	describe.Long = "Show an object as KIND NAME or KIND/NAME. A pod, key or pool is shown with its\n" +
+		"health and its latest epochs. This command takes the same kinds and flags as\n" +
+		"keysteward get."
 	describe.Example = "  keysteward describe pod staking/validator-0\n  keysteward describe key index:1234"
 	return withKinds(a, describe, keys.DescribePodCommand(a))
 }

@@ -191,7 +191,7 @@ func TestStatusBeginsTheGridWithWhatIsKnown(t *testing.T) {
 	copy(grid.Rows[0].Cells[60:], cellsOf("#__>"))
 	printed := at(withOverviews(t, wire.Overview{Grid: grid})).prints(t, "status")
 	require.Regexp(t, `\nval-0 +#__>  33.3 %  2 keys  Failing\nval-1\* +\?{4} +2 keys  Paused\n`, printed)
-	require.Contains(t, printed, "\npool main has no known epoch: Working\nThis node has restarted")
+	require.Contains(t, printed, "\npool main has no data for any epoch: Working\nThis node has restarted")
 }
 
 func TestVerdictCountsValidatorsAndDatesNoFaultWrongly(t *testing.T) {

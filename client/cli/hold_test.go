@@ -37,7 +37,7 @@ func TestHoldLeaseRejectsHostProcesses(t *testing.T) {
 		namespace, wantText string
 		code                int
 	}{
-		"host": {"pid:[4026531836]", "this would stop all processes on the machine", ExitFailure},
+		"host": {"pid:[4026531836]", "refusing to stop all processes on the machine", ExitFailure},
 		"pod":  {"pid:[4026532001]", "", ExitOK},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -77,7 +77,7 @@ func TestImportEMCO(t *testing.T) {
 	out := sh.prints(t, line)
 	require.Equal(t, objects, strings.Count(out, "created  "))
 	for _, text := range []string{
-		"clouds instantiate shop web", "web-roleBindingN", "here its user is draft", clouds.EMCOWarning,
+		"clouds instantiate shop web", "web-roleBindingN", "in Keysteward its user is draft", clouds.EMCOWarning,
 	} {
 		require.Contains(t, out, text)
 	}
@@ -91,12 +91,12 @@ func TestImportEMCO(t *testing.T) {
 	out = onlyReads(playEMCO(t, apiServer, `"20"`, `"30"`, "r7", "a-password"))
 	require.Equal(t, objects-3, strings.Count(out, "unchanged"), out)
 	require.Contains(t, out, `pods: "30" -> "20"`)
-	require.Contains(t, out, "not added because the cloud was instantiated here")
+	require.Contains(t, out, "not added because the cloud was already instantiated in Keysteward")
 	require.NotContains(t, out, "a-password")
 
 	got := sh.run(t, strings.Fields(playEMCO(t, "https://other.example"))...)
 	require.Equal(t, ExitFailure, got.code)
-	require.Contains(t, got.out, "is https://other.example in EMCO, but "+apiServer+" here")
+	require.Contains(t, got.out, "is https://other.example in EMCO, but "+apiServer+" in Keysteward")
 }
 
 func TestImportEMCOContinuesAfterRefusedObjects(t *testing.T) {
@@ -124,7 +124,7 @@ func TestImportEMCOAddresses(t *testing.T) {
 	loggedIn(t, cluster).prints(t, line+" --context prod --dcm "+address+"/v2/")
 	shell{}.prints(t, line+" --to "+cluster.URLs()[0]+" --token-file "+cluster.TokenFile())
 	shell{}.rejects(t, line, ExitUsage, "--to is required")
-	sh.rejects(t, "clouds import-emco", ExitUsage, "that of EMCO")
+	sh.rejects(t, "clouds import-emco", ExitUsage, "the address of EMCO")
 	require.NotContains(t, sh.fails(t, line+" --emco-token-file "+writeFile(t, "")), " --token-file")
 	sh.rejects(t, line+" --clm emco:9061", ExitUsage, "--clm: expected a URL")
 	sh.rejects(t, line+" --clm "+address+"/other", ExitFailure, "with --clm and --dcm")

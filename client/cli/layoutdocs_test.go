@@ -55,9 +55,9 @@ func TestPrysmReadsWhatItImports(t *testing.T) {
 
 	require.NoError(t, os.Remove(imported))
 	require.NoError(t, os.Mkdir(imported, 0o700))
-	require.Contains(t, sh.run(t, args...).err, "Prysm would ignore what it imports")
+	require.Contains(t, sh.run(t, args...).err, "Prysm would ignore the imported slashing protection")
 	require.NoError(t, os.WriteFile(filepath.Join(data, "validator.db"), nil, 0o600))
-	require.Contains(t, sh.run(t, args...).err, "has Prysm's complete slashing database")
+	require.Contains(t, sh.run(t, args...).err, "database in the complete format")
 }
 
 func TestSlashingProtectionMustBeAFile(t *testing.T) {

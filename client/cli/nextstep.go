@@ -38,7 +38,7 @@ func nextStep(cmd *cobra.Command, err error) string {
 	}
 	flagValue := func(flag string) string { return kit.FlagText(cmd, flag) }
 	if client.IsType(err, client.TypeBeaconUnavailable) {
-		return "check the beacon node of the servers' --beacon-api: see keysteward status"
+		return "check the beacon node that the servers' --beacon-api points to: see keysteward status"
 	}
 	problem, answered := errors.AsType[*client.Problem](err)
 	fromGateway := answered && problem.Type == "about:blank"
@@ -82,7 +82,7 @@ func contextStep(cmd *cobra.Command, err error) string {
 	case rejected && kit.UsesSSO(cmd):
 		return "sign in again: keysteward login " + name + " --sso"
 	case kit.UsesSSO(cmd) && client.IsType(err, client.TypeForbidden):
-		return "a sign-in with --sso gets only your own kubeconfigs: keysteward kubeconfig get --merge"
+		return "a sign-in with --sso only lets you get your own kubeconfigs: keysteward kubeconfig get --merge"
 	case rejected && cmd.Annotations[kit.LoggedOut] != "":
 		return fmt.Sprintf("context %s has no credentials: run keysteward login %s", name, name)
 	case dir != "" && (unreachable || contextRejected):
@@ -108,7 +108,7 @@ func credentialStep(flagValue func(flag string) string, err error) string {
 	cert := flagValue("client-cert")
 	switch {
 	case errors.Is(err, client.ErrToken):
-		return "give a file with only an access token as --token-file"
+		return "--token-file must be a file that contains only an access token"
 	case errors.Is(err, client.ErrCertificate):
 		return "give a PEM certificate as --client-cert, and its private key as --client-key"
 	case rejected && token != "":
@@ -160,8 +160,9 @@ func serverStep(flagValue func(flag string) string, err error) string {
 	return ""
 }
 
-const renewCertificate = "create a new one, for example with keysteward tls client; for the chart's administrator, " +
-	"read the Secret RELEASE-admin again, and see Certificates in docs/start/kubernetes.md if it was not renewed"
+const renewCertificate = "create a new certificate, for example with keysteward tls client. If you use the Helm " +
+	"chart's administrator certificate, read the Secret RELEASE-admin again; if it was not renewed, see " +
+	"Certificates in docs/start/kubernetes.md"
 
 // clientCertificateStep explains why servers may reject a client certificate.
 func clientCertificateStep(certificate, key string) string {

@@ -35,7 +35,7 @@ func TestErrorsSuggestTheNextStep(t *testing.T) {
 		"no credentials": {
 			&client.Problem{Type: client.TypeUnauthenticated}, nil, "give an access token with --token-file",
 		},
-		"no token":       {client.ErrToken, nil, "give a file with only an access token"},
+		"no token":       {client.ErrToken, nil, "must be a file that contains only an access token"},
 		"no certificate": {client.ErrCertificate, nil, "give a PEM certificate as --client-cert"},
 		"wrong token": {
 			&client.Problem{Type: client.TypeUnauthenticated},

@@ -33,7 +33,7 @@ func TestPauseAndResume(t *testing.T) {
 	got := sh.run(t, "pause", "--pool", "default", "--reason", "x")
 	require.Equal(t, ExitFailure, got.code)
 	require.Contains(t, got.err,
-		"cannot stop 2 keys in keystores: stop the pods that have them, such as default/b (UID ")
+		"cannot stop 2 keys in keystores: stop the pods that have these keystores, such as default/b (UID ")
 	require.Contains(t, sh.prints(t, "pause --list"), "paused: pool default")
 }
 
@@ -81,7 +81,7 @@ func TestStatusShowsPeriodPaymentsAndBeaconNodes(t *testing.T) {
 		"2 of 26 sync messages on the chain from", "excluding 3 epochs", "paid 0xBAD instead of 0x600D",
 		"1 block whose payment is unknown",
 		"n1 needs 2 of 2 (enforce): x agrees, y differs",
-		"y has source 8/0x01 and target 9/0x02", "holds feature level 5",
+		"y has source 8/0x01 and target 9/0x02", "cluster at feature level 5",
 	} {
 		require.Contains(t, out, text)
 	}
@@ -127,7 +127,7 @@ func TestPauseSucceedsOnceAFormerHolderHasStopped(t *testing.T) {
 	sh.rejects(t, "pause --reason leaked "+key, ExitFailure, "default/a (UID first)")
 	require.Zero(t, sh.run(t, "keys", "retire", key, "--force", "--reason", "leaked").code)
 	sh.rejects(t, "pause --all --reason emergency", ExitFailure,
-		"such as default/a (UID first); if one has already stopped")
+		"such as default/a (UID first). If a pod has already stopped")
 	sh.prints(t, "release --pod a --pod-uid first --confirm-stopped")
 	require.Contains(t, sh.prints(t, "pause --all --reason emergency"), "paused: key "+key)
 }

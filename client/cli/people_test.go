@@ -47,6 +47,6 @@ func TestSuspensionNamesASharedAddressAndARemainingRole(t *testing.T) {
 		return true
 	}
 	got := sh.run(t, "people", "suspend", "oncall@x")
-	require.Contains(t, got.err, "several subjects have used this address")
+	require.Contains(t, got.err, "several OIDC subjects have used this address")
 	require.Regexp(t, "keeps any role .* people suspend subject:bob\n$", got.out)
 }

@@ -205,7 +205,7 @@ func TestPoolShowsTheResultsOfItsPods(t *testing.T) {
 		`ns/a +not known yet `: {Votes: 9},
 		`ns/a +none known `:    {BlocksDue: 1, BlocksSigned: 1, BlocksLanded: 1},
 		`SOLE KEYS\nns/a +not known yet +0\nNo results from the chain yet.*--beacon-api`: {},
-		`(?s)ns/a +lost-block; goes last +2 +unknown +3 of 4 +0 of 1 +unknown +7 of 9.*Before you stop that pod`: {
+		`(?s)ns/a +lost-block; goes last +2 +unknown +3 of 4 +0 of 1 +unknown +7 of 9.*Before you stop a pod`: {
 			Faults:       []string{"lost-block"},
 			GoesLast:     true,
 			SoleKeys:     2,

@@ -57,7 +57,7 @@ func TestRestoreCommands(t *testing.T) {
 	require.Equal(t, "no backup was restored\n", sh.run(t, "restore", "status").out)
 	got := sh.run(t, "restore", "confirm", "--validators-stopped")
 	require.Equal(t, ExitFailure, got.code)
-	require.Contains(t, got.err, "no such restore to confirm")
+	require.Contains(t, got.err, "no such restore to confirm: no backup was restored")
 
 	now = wire.Restore{
 		Number:          2,

@@ -29,7 +29,7 @@ func TestDepositsResume(t *testing.T) {
 		"waiting": {
 			wire.Reason{Code: "insufficient-funds", Detail: "1 ETH"},
 			wire.Stop{},
-			"deposits wait for another reason (insufficient-funds), and continue automatically: 1 ETH\n",
+			"deposits are waiting for another reason (insufficient-funds), and will continue automatically: 1 ETH\n",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

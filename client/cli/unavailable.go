@@ -11,7 +11,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-const useFullProgram = "use the Debian package or the image, or build it on Linux or macOS with CGO_ENABLED=1"
+const useFullProgram = "use the Debian package or the container image, " +
+	"or build the program on Linux or macOS with CGO_ENABLED=1"
 
 // refuseUnavailable makes the commands that cannot work in this build fail with the reason, before
 // they read, write or send anything.
@@ -25,7 +26,7 @@ func refuseUnavailable(root *cobra.Command, system string, canSign bool) {
 			"allocate", "keys export")
 	}
 	if system != "linux" {
-		refuseCommands(root, "it stops the processes of a pod through /proc: run it in a pod on Linux", "hold")
+		refuseCommands(root, "the command uses /proc to stop a pod's processes: run it in a pod on Linux", "hold")
 	}
 }
 

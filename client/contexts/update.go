@@ -31,7 +31,11 @@ func Update(ctx context.Context, path string, change func(*File) error) error {
 		return fmt.Errorf("no file for contexts: set %s or %s", homeVariable(), Variable)
 	}
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return fmt.Errorf("write contexts: %s is not a regular file: set %s to one", path, Variable)
+		return fmt.Errorf(
+			"write contexts: %s is not a regular file: set %s to the path of a regular file",
+			path,
+			Variable,
+		)
 	}
 	if _, err := atomicfile.MakeFolder(filepath.Dir(path)); err != nil {
 		return fmt.Errorf("write contexts: %w", err)

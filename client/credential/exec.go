@@ -31,8 +31,13 @@ func CheckExecInfo(text string) error {
 		return fmt.Errorf("%w: invalid JSON", ErrExecInfo)
 	}
 	if info.APIVersion != clientauthentication.SchemeGroupVersion.String() || info.Kind != execKind {
-		return fmt.Errorf("%w: kind %.64q of %.64q: set apiVersion: %s in the kubeconfig's exec",
-			ErrExecInfo, info.Kind, info.APIVersion, clientauthentication.SchemeGroupVersion)
+		return fmt.Errorf(
+			"%w: unexpected kind %.64q with apiVersion %.64q: set apiVersion: %s in the kubeconfig's exec section",
+			ErrExecInfo,
+			info.Kind,
+			info.APIVersion,
+			clientauthentication.SchemeGroupVersion,
+		)
 	}
 	return nil
 }

@@ -90,7 +90,12 @@ func decrypt(keystore Keystore, password Password, derive deriveFunc) (*validato
 	}
 	if derived := secret.PublicKey(); derived != named {
 		secret.Zero()
-		return nil, fmt.Errorf("%w: the file names %s, but contains %s", ErrPublicKeyMismatch, named, derived)
+		return nil, fmt.Errorf(
+			"%w: the file's pubkey is %s, but its secret belongs to %s",
+			ErrPublicKeyMismatch,
+			named,
+			derived,
+		)
 	}
 	return secret, nil
 }

@@ -54,7 +54,7 @@ func readManifest(folder string) (*manifest, error) {
 	}
 	for name := range m.Files {
 		if !filepath.IsLocal(name) {
-			return nil, fmt.Errorf("%w: its manifest names %q, outside the folder", ErrOccupied, name)
+			return nil, fmt.Errorf("%w: its manifest lists %q, which is outside the folder", ErrOccupied, name)
 		}
 	}
 	return &m, nil

@@ -31,7 +31,7 @@ func drawRandomness(random io.Reader, n int) (salt string, drawn []randomness, e
 		drawn[i], err = drawKeystoreRandomness(random)
 	}
 	if err != nil {
-		return "", nil, fmt.Errorf("draw randomness for a keystore: %w", err)
+		return "", nil, fmt.Errorf("generate random bytes for a keystore: %w", err)
 	}
 	if countersOverlap(drawn) {
 		return "", nil, errCounterOverlap

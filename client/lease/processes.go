@@ -16,7 +16,7 @@ var (
 	ErrNotShared = errors.New("cannot see other containers' processes: set shareProcessNamespace: true in the pod")
 	// ErrHost means that the pod shares the host's process namespace, so all processes of the
 	// machine would be stopped.
-	ErrHost = errors.New("this would stop all processes on the machine: leases need a pod without hostPID")
+	ErrHost = errors.New("refusing to stop all processes on the machine: leases need a pod without hostPID")
 )
 
 // Shared lists the processes of a pod whose containers share a process namespace. It omits Self and
@@ -90,5 +90,5 @@ func (p process) signal(s syscall.Signal) error {
 	if err == nil || errors.Is(err, syscall.ESRCH) {
 		return nil
 	}
-	return fmt.Errorf("cannot stop process %s, run as the same user: %w", p, err)
+	return fmt.Errorf("cannot stop process %s (all containers of the pod must run as the same user): %w", p, err)
 }

@@ -139,9 +139,9 @@ func (k *httpKeymanager) remove(ctx context.Context, keys []string) error {
 	return k.change(ctx, http.MethodDelete, map[string]any{"pubkeys": keys}, keys, "deleted", "not_found")
 }
 
-const duplicateAdvice = "if the client has a keystore of this key, stop the client, because the key can be slashed; " +
-	"if the client is Nimbus and its remote_keystore.json was written after it started, " +
-	"delete that file or restart Nimbus"
+const duplicateAdvice = "if the client has a keystore for this key, stop the client, because the key can be " +
+	"slashed. If the client is Nimbus and its remote_keystore.json was written after Nimbus started, delete " +
+	"that file or restart Nimbus"
 
 func (k *httpKeymanager) change(
 	ctx context.Context, method string, body any, keys []string, successes ...string,

@@ -188,7 +188,8 @@ func (l *keyLoader) add(ctx context.Context, keys []string) error {
 	for _, key := range keys {
 		if signer := l.foreign[key]; signer != "" {
 			return fmt.Errorf(
-				"the client uses the signer %.100s for key %s: remove the key there, or set its signer to %s",
+				"the client uses the signer %.100s for key %s: remove the key from the client, or set the key's "+
+					"signer to %s",
 				signer, key, l.SignerURL)
 		}
 	}

@@ -389,7 +389,10 @@ func (c *settingsSyncer) apply(ctx context.Context, s *settingState, key string)
 	value, readErr = c.read(ctx, s, key)
 	s.readable = readErr == nil
 	if readErr != nil && s.setting == builders {
-		return fmt.Errorf("the client has accepted the builders, but does not return them: %w", readErr)
+		return fmt.Errorf(
+			"the client accepted the builder settings, but does not return them when they are read back: %w",
+			readErr,
+		)
 	}
 	if readErr == nil && !matches(s.want) {
 		return fmt.Errorf("set the %s to %.100q: the client still uses %.100q for key %s: %w",

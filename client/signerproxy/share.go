@@ -349,7 +349,7 @@ func (p *Proxy) postReport(ctx context.Context, report wire.PoolPodReport) (shar
 		return share, fmt.Errorf("%w with status %d: %.1000s", errRefused, a.status, parseReason(a.body))
 	}
 	if json.Unmarshal(a.body, &share) != nil || share.SecondsPerSlot < 1 || share.SlotsPerEpoch < 1 {
-		return wire.PoolShare{}, fmt.Errorf("the signer's answer is not a share: %.100q", a.body)
+		return wire.PoolShare{}, fmt.Errorf("the signer's answer is not a valid pool share: %.100q", a.body)
 	}
 	return share, nil
 }

@@ -87,8 +87,8 @@ func (c *Chain) notes(books *Books) (notes []string) {
 	}
 	if genesis > 0 {
 		notes = append(notes, fmt.Sprintf(
-			"keys that have no DepositEvent, but are known to the servers' beacon node: "+
-				"%d; they are genesis validators, or older than the start block", genesis))
+			"keys that have no DepositEvent, but are known to the servers' beacon node: %d (genesis validators, or "+
+				"deposited before the start block)", genesis))
 	}
 	keys := 0
 	gwei := uint64(0)

@@ -123,11 +123,17 @@ func (c *comparison) compareDeposit(key validator.PublicKey, d wire.Deposit) {
 		}
 	}
 	if len(ours) > 1 {
-		c.addDifference(PaidTwice, key, "%d recorded attempts are on the chain", len(ours))
+		c.addDifference(PaidTwice, key, "%d of the transactions recorded for this deposit are on the chain", len(ours))
 	}
 	if len(ours) == 0 && (d.State == wire.DepositStateMined || d.State == wire.DepositStateFinal) {
-		c.addDifference(NotOnChain, key, "the deposit is %s in transaction %s, block %d, but has no DepositEvent",
-			d.State, d.TxHash, d.BlockNumber)
+		c.addDifference(
+			NotOnChain,
+			key,
+			"the deposit is recorded as %s in transaction %s, block %d, but has no DepositEvent",
+			d.State,
+			d.TxHash,
+			d.BlockNumber,
+		)
 	}
 }
 
@@ -135,14 +141,14 @@ func (c *comparison) compareDeposit(key validator.PublicKey, d wire.Deposit) {
 // deposit's transactions emitted.
 func (c *comparison) compareEvent(key validator.PublicKey, d wire.Deposit, e Event) {
 	if uint64(d.AmountGwei) != e.AmountGwei { //nolint:gosec // not negative
-		c.addDifference(OtherDeposit, key, "recorded %d gwei, on chain %d", d.AmountGwei, e.AmountGwei)
+		c.addDifference(OtherDeposit, key, "recorded %d gwei, but the chain has %d", d.AmountGwei, e.AmountGwei)
 	}
 	if !strings.EqualFold(d.WithdrawalCredentials, e.Credentials.String()) {
-		c.addDifference(OtherDeposit, key, "recorded withdrawal credentials %s, on chain %s",
+		c.addDifference(OtherDeposit, key, "recorded withdrawal credentials %s, but the chain has %s",
 			d.WithdrawalCredentials, e.Credentials)
 	}
 	if signature := fmt.Sprintf("0x%x", e.Signature[:]); !strings.EqualFold(d.Signature, signature) {
-		c.addDifference(OtherDeposit, key, "recorded signature %s, on chain %s", d.Signature, signature)
+		c.addDifference(OtherDeposit, key, "recorded signature %s, but the chain has %s", d.Signature, signature)
 	}
 	if c.fork != nil {
 		if err := e.Verify(*c.fork); err != nil {
@@ -159,8 +165,17 @@ func (c *comparison) compareEvent(key validator.PublicKey, d wire.Deposit, e Eve
 	//nolint:gosec // not negative
 	sameBlock := uint64(d.BlockNumber) == e.BlockNumber && sameHash(d.BlockHash, e.BlockHash)
 	if included && (!sameBlock || !sameHash(d.TxHash, e.TxHash)) {
-		c.addDifference(OtherPlace, key, "recorded transaction %s in block %d (%s), on chain %s in block %d (%s)",
-			d.TxHash, d.BlockNumber, d.BlockHash, e.TxHash, e.BlockNumber, e.BlockHash)
+		c.addDifference(
+			OtherPlace,
+			key,
+			"recorded transaction %s in block %d (%s), but the chain has %s in block %d (%s)",
+			d.TxHash,
+			d.BlockNumber,
+			d.BlockHash,
+			e.TxHash,
+			e.BlockNumber,
+			e.BlockHash,
+		)
 	}
 }
 
@@ -204,7 +219,7 @@ func (c *comparison) compareTopUp(key validator.PublicKey, s wire.StakeChange) {
 	e := c.chain.Events[key][at]
 	c.topUps[e.TxHash] = true
 	if uint64(s.Operation.AmountGwei) != e.AmountGwei { //nolint:gosec // not negative
-		c.addDifference(OtherDeposit, key, "top-up %s: recorded %d gwei, on chain %d",
+		c.addDifference(OtherDeposit, key, "top-up %s: recorded %d gwei, but the chain has %d",
 			s.ID, s.Operation.AmountGwei, e.AmountGwei)
 	}
 }

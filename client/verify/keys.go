@@ -18,7 +18,13 @@ func (c *comparison) compareKey(key validator.PublicKey, k wire.Key) {
 	switch {
 	case hasRecord && !onChain(d, c.chain):
 		if usable {
-			c.addDifference(NotOnChain, key, "the key is %s, but its deposit is on chain %d", k.State, d.ChainID)
+			c.addDifference(
+				NotOnChain,
+				key,
+				"the key is %s, but its deposit was made on another chain (ID %d)",
+				k.State,
+				d.ChainID,
+			)
 		}
 		c.compareUnrecordedEvents(key, events, false)
 	case hasRecord:
@@ -129,13 +135,13 @@ func (c *comparison) compareAdoptedKey(key validator.PublicKey, k wire.Key, even
 				tx.From, e.TxHash, e.BlockNumber)
 		default:
 			c.addDifference(ForeignPayment, key,
-				"%s paid %d gwei in transaction %s, block %d, in addition to the deposit with which the key was found",
+				"%s paid %d gwei in transaction %s, block %d, in addition to the deposit that is recorded for the key",
 				tx.From, e.AmountGwei, e.TxHash, e.BlockNumber)
 		}
 	}
 	if !found && !c.chain.mayPrecedeEvents(k) {
 		c.addDifference(NotOnChain, key,
-			"the key was found with a deposit in transaction %s, block %d, which has no DepositEvent",
+			"the key is recorded with a deposit in transaction %s, block %d, but that deposit has no DepositEvent",
 			stake.TxHash, stake.BlockNumber)
 	}
 }

@@ -110,7 +110,7 @@ func (r *chainReader) skipPruned(ctx context.Context, s *span, head uint64) erro
 		// Skipped deposits normally show up later as a gap in the event indexes. Here the number of
 		// deposits before the start block is unknown, so such a gap could not be detected. Fail now
 		// instead.
-		return r.missingEventsError(s, "the start block is older")
+		return r.missingEventsError(s, "the start block is even older")
 	}
 	return nil
 }

@@ -81,8 +81,15 @@ func (r *chainReader) read(ctx context.Context) (*Chain, error) {
 		return nil, err
 	}
 	if counted != tip.next {
-		return nil, r.missingEventsError(tip,
-			fmt.Sprintf("the contract has %d deposits in block %d, but there are %d events", counted, c.Head, tip.next))
+		return nil, r.missingEventsError(
+			tip,
+			fmt.Sprintf(
+				"the contract has %d deposits at block %d, but %d events were returned",
+				counted,
+				c.Head,
+				tip.next,
+			),
+		)
 	}
 	c.Events = tip.events
 	c.Unproven = r.unproven
@@ -171,8 +178,11 @@ func (r *chainReader) add(s *span, logs []*types.Log) error {
 			next = event.Index
 		}
 		if event.Index != next {
-			return r.missingEventsError(s, fmt.Sprintf("expected event index %d, but block %d has index %d",
-				next, log.BlockNumber, event.Index))
+			return r.missingEventsError(
+				s,
+				fmt.Sprintf("expected event index %d, but the next event, in block %d, has index %d",
+					next, log.BlockNumber, event.Index),
+			)
 		}
 		next++
 		if r.keys[event.PublicKey] {

@@ -44,7 +44,7 @@ func saveContext(ctx context.Context, path string, c contexts.Context) savedCont
 		if replaces && old.LocalDir == "" {
 			return errors.New("another cluster has this name." + noteLineBreak +
 				"WARNING: commands with --context " + c.Name + " go to that cluster." +
-				noteLineBreak + "Choose another name: --context NAME, with --quickstart for the examples")
+				noteLineBreak + "Choose another name with --context NAME, and add --quickstart for the example cluster")
 		}
 		f.Set(c)
 		if current, found := f.Get(f.Current); found && current.LocalDir == "" {

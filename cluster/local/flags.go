@@ -98,7 +98,7 @@ func bind(cmd *cobra.Command, o *Options) {
 		"start the example cluster, which is the default without flags; other flags override its settings")
 	f.StringVar(&o.Dir, "dir", DefaultDir, "data folder; created if missing")
 	f.IntVar(&o.Nodes, "nodes", 0, fmt.Sprintf(
-		"number of nodes (default: that of the existing cluster, or %d for a new one)", DefaultNodes))
+		"number of nodes (default: unchanged for an existing cluster, %d for a new one)", DefaultNodes))
 	f.IntVar(&o.APIPort.Number, flagAPIPort, DefaultAPIPort,
 		"API port of the first node; the others use the next ones (0: any free ports)")
 	f.IntVar(&o.RaftPort.Number, flagRaftPort, DefaultRaftPort,

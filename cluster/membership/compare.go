@@ -35,7 +35,7 @@ func checkpointInterval() time.Duration {
 	return 10 * time.Second
 }
 
-var errNoMajority = errors.New("members differ, and no state has a majority")
+var errNoMajority = errors.New("members differ, and no majority of them has the same state")
 
 // checkMembers does two jobs while this node is the leader. It raises the cluster's feature level
 // once all members support a higher one. It also proposes checkpoints, at which the members compare

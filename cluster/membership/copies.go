@@ -73,8 +73,8 @@ func (p *peerProtocol) occupantOf(ctx context.Context, address string) occupant 
 
 func stillListens(id, address, old string) error {
 	return fmt.Errorf(
-		"%s is at %s, but a process still listens at its old address %s: if that process is an outdated copy of the "+
-			"member, stop it and set its data folder aside; otherwise only stop it",
+		"%s is at %s, but a process still listens at its old address %s: stop that process. If it is an outdated "+
+			"copy of the member, also set its data folder aside",
 		id, address, old)
 }
 

@@ -68,8 +68,8 @@ func (c *leaderView) decideJoin(q joinRequest) (joinAnswer, joinAction) {
 	case q.HasState && !q.Joining:
 		return answer(verdictRemoved, "%s is no longer a member of cluster %s", q.ID, c.clusterID)
 	case !c.canJoin(q):
-		return answer(verdictRefused, "%s at %s is not in --peers and does not match the pattern of their names "+
-			"(name-N): an operator must add it (keysteward cluster join %s)", q.Name, q.Raft, q.Raft)
+		return answer(verdictRefused, "%s at %s is not in --peers and does not match the naming pattern of the "+
+			"peers (name-N): an operator must add it (keysteward cluster join %s)", q.Name, q.Raft, q.Raft)
 	case !c.withinReplicas(q.Name):
 		return answer(verdictWait, "%s exceeds the configured number of replicas, %d", q.Name, c.replicaCount)
 	case q.ClusterID == "":
@@ -94,7 +94,8 @@ func (c *leaderView) decideAddition(q joinRequest) (joinAnswer, joinAction) {
 		switch {
 		case sameName && !sameAddress:
 			return answer(verdictRefused,
-				"%s at %s has the same name as %s at %s: if its disk is lost, run keysteward cluster remove %[1]s",
+				"member %s at %s has the same name as the joining node %s at %s: if the member's disk is lost, run "+
+					"keysteward cluster remove %[1]s",
 				m.ID, m.Address, q.ID, q.Raft)
 		case sameAddress && !sameName:
 			return answer(verdictRefused, "%s already uses the address %s", m.ID, m.Address)
@@ -167,7 +168,7 @@ func (c *leaderView) promotionProblem(m node.Member, id Identity, err error, com
 	case err != nil:
 		return describeFailure(err)
 	case id.ID != m.ID:
-		return fmt.Sprintf("does not answer: %s is at %s", id.ID, m.Address)
+		return fmt.Sprintf("does not answer: another node, %s, is at its address %s", id.ID, m.Address)
 	case id.ClusterID != c.clusterID:
 		return "has not yet recorded that it belongs to cluster " + c.clusterID
 	case id.Applied+node.MaxPromotionLag < commit:
@@ -185,7 +186,7 @@ func leadershipProblem(m node.Member, id Identity, err error) string {
 	case err != nil:
 		return describeFailure(err)
 	case id.ID != m.ID:
-		return fmt.Sprintf("lost its disk: %s is at %s", id.ID, m.Address)
+		return fmt.Sprintf("lost its disk: %s now answers at its address %s", id.ID, m.Address)
 	case id.Sealed:
 		return "is sealed: it has no usable key-encryption key"
 	case id.LowDisk:

@@ -141,7 +141,10 @@ func (d *discovery) missingMembers(ctx context.Context, config node.Configuratio
 				"%s is no longer at %s, where %s now answers: give the member's new address in --peers",
 				m.ID, m.Address, id.ID))
 		case id.ID != m.ID:
-			list = append(list, fmt.Sprintf("%s lost its disk: %s is at %s", m.ID, id.ID, m.Address))
+			list = append(
+				list,
+				fmt.Sprintf("%s lost its disk: %s now answers at its address %s", m.ID, id.ID, m.Address),
+			)
 			lost++
 		}
 	}

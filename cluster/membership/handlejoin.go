@@ -162,7 +162,7 @@ func (p *peerProtocol) verifyAddress(ctx context.Context, q joinRequest) (proble
 	case err != nil:
 		return fmt.Sprintf("%s at %s %s", q.ID, q.Raft, describeFailure(err))
 	case id.ID != q.ID:
-		return fmt.Sprintf("%s cannot join: %s answers at its address %s", q.ID, id.ID, q.Raft)
+		return fmt.Sprintf("%s cannot join: node %s answers at its address %s instead", q.ID, id.ID, q.Raft)
 	}
 	return ""
 }

@@ -104,7 +104,7 @@ func (c *Cluster) addInvited(ctx context.Context, by node.Requester, view *leade
 	}
 	if action.remove != "" {
 		return node.MembershipErrorf(node.CannotJoin,
-			"%s lost its disk: the node at its address replaces it automatically", action.remove)
+			"%s lost its disk: the new node at its address will replace it automatically", action.remove)
 	}
 	if err := c.protocol.invite(ctx, q.Raft, view.clusterID); err != nil {
 		return node.MembershipErrorf(node.CannotJoin, "cannot add %s: it %s", q.ID, describeFailure(err))
@@ -140,7 +140,11 @@ func (c *Cluster) Remove(ctx context.Context, by node.Requester, id string, forc
 			if _, err := c.transfer(ctx, by, view, ""); err != nil {
 				return err
 			}
-			return fmt.Errorf("remove %s: leadership transferred first: %w", id, node.ErrNotLeader)
+			return fmt.Errorf(
+				"remove %s: it was the leader, so its leadership was transferred first: %w",
+				id,
+				node.ErrNotLeader,
+			)
 		}
 		if err := c.createRecord(ctx, by, m); err != nil {
 			return err
@@ -173,7 +177,7 @@ func (c *leaderView) checkRemoval(m node.Member, force bool) error {
 	after := c.statusWith(c.config.Without(m.ID))
 	if after.FailuresToStop() == 0 && before.FailuresToStop() > 0 {
 		return node.MembershipErrorf(node.QuorumAtRisk,
-			"without %s, no unsealed voter would reach a majority%s", m.ID, describeWeaknesses(after))
+			"without %s, no unsealed voter would reach a majority of the voters%s", m.ID, describeWeaknesses(after))
 	}
 	if after.FailureTolerance() < before.FailureTolerance() && !force {
 		return node.MembershipErrorf(node.LessTolerant,

@@ -46,7 +46,7 @@ func TestOperatorAddsAndRemovesNodeOfAnyName(t *testing.T) {
 		join := func(l *testNode) error { return errorOnly(l.cluster.Join(t.Context(), alice(), west.address)) }
 		requireMembershipError(t, withLeader(t, initialMembers, join), node.CannotJoin, "does not answer")
 		west.up()
-		requireWaits(t, west, "not in --peers and does not match the pattern of their names")
+		requireWaits(t, west, "not in --peers and does not match the naming pattern of the peers")
 		require.NoError(t, withLeader(t, initialMembers, join))
 		requireMembers(t, list...)
 		id := west.node.ID()

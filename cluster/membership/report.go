@@ -27,8 +27,8 @@ type Report struct {
 func (r *Report) Metrics() prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "keysteward_compared_index",
-		Help: "Raft index up to which (exclusive) a majority of members had the same state at this " +
-			"node's last comparison as leader.",
+		Help: "Raft index below which a majority of members had the same state, as of the last comparison that " +
+			"this node made as leader.",
 	}, func() float64 { return float64(r.comparedIndex.Load()) })
 }
 

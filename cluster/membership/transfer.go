@@ -24,7 +24,7 @@ func (c *Cluster) Transfer(ctx context.Context, by node.Requester, to string) (l
 	if to == c.protocol.node.ID() {
 		return to, nil
 	}
-	c.protocol.log.Info("transferring leadership for operator", "to", to, "caller", by.Caller.GetName())
+	c.protocol.log.Info("transferring leadership at operator's request", "to", to, "caller", by.Caller.GetName())
 	return c.transfer(ctx, by, view, to)
 }
 

@@ -26,9 +26,10 @@ func TestPromotionNeedsACurrentMember(t *testing.T) {
 			nil,
 			"is 65 log entries behind",
 		},
-		"has nothing":  {Identity{ID: "n4-0a", ClusterID: "c0de"}, nil, "is 1000 log entries behind"},
-		"silent":       {Identity{}, errSilent, "does not answer"},
-		"another disk": {Identity{ID: "n4-0b", ClusterID: "c0de", Applied: commit}, nil, "n4-0b is at n4:8300"},
+		"has nothing": {Identity{ID: "n4-0a", ClusterID: "c0de"}, nil, "is 1000 log entries behind"},
+		"silent":      {Identity{}, errSilent, "does not answer"},
+		"another disk": {Identity{ID: "n4-0b", ClusterID: "c0de", Applied: commit}, nil, "n4-0b, " +
+			"is at its address n4:8300"},
 		"another cluster": {
 			Identity{ID: "n4-0a", ClusterID: "beef", Applied: commit},
 			nil,

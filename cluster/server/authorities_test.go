@@ -18,7 +18,7 @@ func TestUnsuitableCAsStopOnlyNewClusters(t *testing.T) {
 	root := pkitest.NewAuthority(t, "company")
 	members := root.Intermediate(t, "members")
 	for says, unsuitable := range map[string]*pkitest.Authority{
-		"CN=company in --raft-tls-ca covers CN=callers": root,
+		"CN=company in --raft-tls-ca is the same as, or an issuer of, CN=callers": root,
 		"forbids client certificates": root.Intermediate(t,
 			"web", pkitest.Uses(x509.ExtKeyUsageServerAuth)),
 	} {

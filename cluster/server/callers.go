@@ -30,18 +30,17 @@ func (o *callerOptions) bind(f *pflag.FlagSet) {
 	f.StringVar(&o.tokenHashes, "token-hashes", "",
 		"file with names, roles and SHA-256 hashes of the initial access tokens; remove it once other tokens exist")
 	f.StringVar(&o.certRoles, "cert-roles", "",
-		"file that maps client certificates to names and roles (default: "+
-			"the common name is the name, and the organization keysteward:ROLE sets the role)")
+		"file that maps client certificates to names and roles (default: the certificate's common name is the "+
+			"caller's name, and its organization keysteward:ROLE sets the role)")
 	f.StringVar(&o.renewedCert, "renewed-client-cert", "",
-		"file with a client certificate to monitor; "+
-			"keysteward status warns if it is not renewed in time, even if it is not in use")
+		"file with a client certificate to monitor; keysteward status warns if the certificate is not renewed in "+
+			"time, even if no client uses it")
 	f.StringVar(&o.kubernetes, "kubernetes", "",
 		"Kubernetes API that verifies pod tokens: in-cluster or a kubeconfig file; without it, pod tokens are rejected")
-	f.StringSliceVar(&o.pods, "pods", nil, "pods that may request keys: "+
-		"NAMESPACE/SERVICEACCOUNT[=MAXKEYS][:remote][:pool=NAME], * matches all; "+
-		"the first match applies; MAXKEYS defaults to --max-keys-per-pod; "+
-		":remote allows keys with the remote signer only; "+
-		":pool allows only this pool, and can be repeated (needs --kubernetes)")
+	f.StringSliceVar(&o.pods, "pods", nil, "pods that may request keys, as "+
+		"NAMESPACE/SERVICEACCOUNT[=MAXKEYS][:remote][:pool=NAME] (needs --kubernetes). * matches any name, "+
+		"and the first matching entry applies. MAXKEYS defaults to --max-keys-per-pod. :remote restricts the "+
+		"pods to the remote signer. :pool restricts them to the named pool, and can be repeated")
 	f.StringSliceVar(&o.allowedNamespaces, "allowed-namespaces", nil,
 		"namespaces from which pods may request keys, as a further limit on --pods; "+
 			"with --witness kubernetes, only pods in these namespaces are watched (default: all)")

@@ -73,15 +73,16 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 		"JSON-RPC URL of an execution client; repeat for failover; without it, no deposits are made")
 	f.StringVar(&o.headersFile, "execution-rpc-headers-file", "",
 		"file with HTTP headers for --execution-rpc"+headersHelp)
-	f.StringVar(&o.network, "network", "", "mainnet, hoodi, sepolia (deposits need its gating token) or custom; "+
-		"the parameters of a custom network are read from --beacon-api unless flags set them; holesky is shut down")
+	f.StringVar(&o.network, "network", "", "Ethereum network: mainnet, hoodi, sepolia (deposits need its gating "+
+		"token) or custom; holesky is shut down. The parameters of a custom network are read from "+
+		"--beacon-api unless flags set them")
 	f.Uint64Var(&o.chainID, "chain-id", 0, "chain ID of a custom network")
 	f.Int64Var(&o.genesisTime, "genesis-time", 0,
-		"beacon chain genesis of a custom network in Unix seconds, for slashing protection")
+		"genesis time of a custom network's beacon chain in Unix seconds, for slashing protection")
 	f.StringVar(&o.genesisRoot, "genesis-validators-root", "",
 		"genesis validators root of a custom network, 0x…, for slashing protection (EIP-3076)")
-	f.Int64Var(&o.secondsPerSlot, "seconds-per-slot", 12, "length of a slot of a custom network")
-	f.Int64Var(&o.slotsPerEpoch, "slots-per-epoch", 32, "length of an epoch of a custom network")
+	f.Int64Var(&o.secondsPerSlot, "seconds-per-slot", 12, "seconds per slot on a custom network")
+	f.Int64Var(&o.slotsPerEpoch, "slots-per-epoch", 32, "slots per epoch on a custom network")
 	f.StringVar(&o.preset, "preset", "",
 		"preset of a custom network: mainnet or minimal (default: minimal if an epoch has 8 slots)")
 	f.StringVar(&o.contract, "deposit-contract", "", "deposit contract of a custom network, 0x…")
@@ -117,13 +118,13 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 	f.Uint64Var(&o.maxFeeGwei, "max-fee-gwei", deposits.DefaultMaxFeeGwei,
 		"maximum fee per gas in gwei; a stuck deposit transaction is replaced with higher fees up to this limit")
 	f.IntVar(&o.inFlight, "deposits-in-flight", deposits.DefaultInFlight,
-		"maximum deposits that are signed but not included in a block")
+		"maximum number of deposits that are signed but not yet included in a block")
 	f.IntVar(&o.maxPerDay, "max-deposits-per-day", 0,
-		"maximum deposits signed within 24 hours of cluster time; others wait (0: no limit)")
+		"maximum number of deposits signed within 24 hours of cluster time; further deposits wait (0: no limit)")
 	f.IntVar(&o.spareKeys, "spare-keys", 0, "number of spare keys to keep ready beyond current requests")
 	f.StringVar(&o.onOff, flagDeposits, "on",
-		"on or off; with off, the cluster makes no new deposits, needs no funding account, "+
-			"and rejects requests that exceed the free keys")
+		"whether the cluster makes new deposits: on or off; with off, it needs no funding account, and rejects "+
+			"requests for more keys than are free")
 	all.AddFlagSet(f)
 }
 
@@ -330,9 +331,9 @@ func (o *depositOptions) funding(open keystoreOpener) (funding.Signer, error) {
 		return nil, errors.New("--funding-keystore needs --funding-password-file; " +
 			"a key in hexadecimal must first be encrypted, for example with geth account import")
 	case o.keystore == "":
-		return nil, errors.New("--execution-rpc needs a funding account: " +
-			"--funding-keystore and --funding-password-file, or --funding-signer and --funding-address; " +
-			"if others pay for all stakes, set --deposits off")
+		return nil, errors.New("--execution-rpc needs a funding account: --funding-keystore and " +
+			"--funding-password-file, or --funding-signer and --funding-address; if all deposits are paid " +
+			"outside the cluster, set --deposits off")
 	}
 	f, err := open(o.keystore, o.passwordFile)
 	if err != nil {

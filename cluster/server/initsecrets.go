@@ -34,12 +34,12 @@ again, since a new one could not decrypt anything. Secrets in --given must exist
 The Helm chart and the kustomize base run this command as a Job.`
 
 const renewCertificatesHelp = `Renew the certificates that init-secrets has created, once they are in the last
-third of their lifetime, have expired, or lack a name of --hosts or --api-names.
-Give it the flags of init-secrets.
+third of their lifetime, have expired, or lack a name from --hosts or
+--api-names. Use the same flags as for init-secrets.
 
-Each certificate gets a new key from the same CA, and keeps its host names. Nodes
-use it without a restart. No Secret is created or deleted, and those of other
-parties are never changed.
+Each certificate gets a new key, is issued by the same CA, and keeps its host
+names. Nodes use it without a restart. No Secret is created or deleted, and
+Secrets that another party manages are never changed.
 
 The Helm chart and the kustomize base run this command as a CronJob.`
 
@@ -134,13 +134,13 @@ func newSecretsCommand(
 	f := cmd.Flags()
 	f.StringVar(&job.kubernetes, "kubernetes", kubernetes.InCluster, "Kubernetes API: in-cluster or a kubeconfig file")
 	f.StringVar(&job.namespace, "namespace", "", "namespace of the Secrets (default: the pod's)")
-	f.StringVar(&plan.Prefix, "prefix", "keysteward", "prefix of the names of all other Secrets")
+	f.StringVar(&plan.Prefix, "prefix", "keysteward", "name prefix for the Secrets that no other flag names")
 	f.StringVar(&plan.KEK, "kek", "", "Secret for the key-encryption key (default: none)")
 	f.StringVar(&plan.APITLS, "api-tls", "", "Secret for the API certificate (default: none)")
 	f.StringVar(&plan.RaftTLS, "raft-tls", "",
 		"Secret for the certificate for connections between members (default: none)")
 	f.StringSliceVar(&plan.Given, "given", nil,
-		"Secrets from the other flags that you provide yourself; if one is missing, nothing is created")
+		"Secrets named in other flags that you provide yourself; if one of them is missing, nothing is created")
 	f.StringSliceVar(&plan.Hosts, "hosts", nil, "host names of all nodes")
 	f.StringSliceVar(&plan.APINames, "api-names", nil, "additional host names of the API, such as those of Services")
 	f.DurationVar(&plan.Lifetime, "lifetime", pki.Lifetime, "validity of the nodes' certificates")

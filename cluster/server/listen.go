@@ -119,8 +119,8 @@ func (o *listenOptions) initialMembers(name string) ([]membership.Peer, error) {
 		}
 	}
 	if !o.invited && !membership.PatternOf(peers).Matches(self) {
-		return nil, fmt.Errorf("%w: %s at %s does not match the pattern of their names (name-N); "+
-			"add it to --peers, or set --invited and let an operator add it", errNotAPeer, self.Name, self.Raft)
+		return nil, fmt.Errorf("%w: %s at %s does not match the naming pattern of the peers (name-N); add it to "+
+			"--peers, or set --invited and let an operator add it", errNotAPeer, self.Name, self.Raft)
 	}
 	return peers, nil
 }

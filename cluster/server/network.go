@@ -360,8 +360,8 @@ func (c *components) checkChain(view *fsm.View) error {
 	if !view.Contradicts(c.learnedNetwork) {
 		return nil
 	}
-	return fmt.Errorf("this node uses %s, which a beacon node reported earlier, but the data has %s; "+
-		"see \"A member has another network\" in the runbook",
+	return fmt.Errorf("this node uses %s, which a beacon node reported earlier, but the cluster's data belongs to "+
+		"%s; see \"A member has another network\" in the runbook",
 		fsm.DescribeNetwork(c.learnedNetwork), fsm.DescribeNetwork(view.Network()))
 }
 

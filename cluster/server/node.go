@@ -38,10 +38,16 @@ func (o *nodeOptions) bind(f *pflag.FlagSet) {
 	f.DurationVar(&o.election, "election-timeout", 0,
 		"time before a candidate retries an election (default: --heartbeat-timeout)")
 	f.DurationVar(&o.lease, "lease-timeout", 0,
-		"time without a quorum after which a leader steps down; at most --heartbeat-timeout (default: the same)")
+		"time without a quorum after which a leader steps down; at most --heartbeat-timeout (default: "+
+			"--heartbeat-timeout)")
 	f.DurationVar(&o.shutdown, "shutdown-timeout", 10*time.Second,
 		"maximum time for the leadership transfer at shutdown")
-	f.DurationVar(&o.drain, "drain", 0, "time to keep serving after reporting not ready at shutdown")
+	f.DurationVar(
+		&o.drain,
+		"drain",
+		0,
+		"time for which the node keeps serving at shutdown, after it reports that it is not ready",
+	)
 	f.Var(&o.minFreeDisk, "min-free-disk",
 		"free space in --data-dir below which the node is not ready and transfers leadership, such as 256Mi "+
 			"(default: 256Mi, or 5 % of the disk if that is less; 0: disabled)")

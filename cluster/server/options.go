@@ -71,20 +71,20 @@ func (o *options) flagTopics() []flagTopic {
 			f.StringVar(&o.beaconHeadersFile, "beacon-api-headers-file", "",
 				"file with HTTP headers for --beacon-api"+headersHelp)
 			f.Uint32Var(&o.maxExitsPerDay, "max-exits-per-day", 0,
-				"maximum exits per pool that are signed, submitted or requested within 24 hours of cluster time, "+
-					"counted by validator; further exits are refused (0: no limit)")
+				"maximum number of validators per pool whose exits are signed, submitted or requested within 24 "+
+					"hours of cluster time; further exits are refused (0: no limit)")
 		}},
 		{"Remote signer", o.signer.bind},
 		{"Logical clouds", func(f *pflag.FlagSet) {
 			f.StringVar(&o.logicalClouds, "logical-clouds", "on",
-				"on or off; with off, requests for logical clouds are refused, "+
-					"and existing clouds are neither applied nor renewed; set the same value on all nodes")
+				"whether logical clouds are enabled: on or off; with off, requests for them are refused, and "+
+					"existing clouds are neither applied nor renewed; set the same value on all nodes")
 		}},
 		{"Logs, traces and profiles", o.observability.bind},
 		{"Audit", func(f *pflag.FlagSet) {
 			f.StringVar(&o.auditFile, "audit-file", "",
-				"file to which every audit record is appended as a JSON line, or - for standard output; "+
-					"each node needs its own")
+				"file to which every audit record is appended as a JSON line, or - for standard output; each node "+
+					"needs its own file")
 		}},
 		{"Scheduled backups", o.backup.bind},
 	}

@@ -262,9 +262,9 @@ func TestNodeBesideInitialMembersContinuesTheirSeries(t *testing.T) {
 	}{
 		"a founder":         {"ks-1", "ks-1.p:1", ""},
 		"a further one":     {"ks-4", "ks-4.p:1", ""},
-		"at another place":  {"ks-4", "ks-4.q:1", "ks-4 at ks-4.q:1 does not match the pattern of their names"},
+		"at another place":  {"ks-4", "ks-4.q:1", "ks-4 at ks-4.q:1 does not match the naming pattern of the peers"},
 		"of another kind":   {"other", "other.p:1", "--peers does not include this node: other at"},
-		"where it listens":  {"ks-4", "", "ks-4 at 127.0.0.1:8300 does not match the pattern"},
+		"where it listens":  {"ks-4", "", "ks-4 at 127.0.0.1:8300 does not match the naming pattern"},
 		"ordinal of no one": {"ks-04", "ks-04.p:1", "does not include this node"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -310,7 +310,7 @@ func TestServerRejectsUnusableCertificates(t *testing.T) {
 		flags []string
 		says  string
 	}{
-		"of the API's CA": {raft(mixed), "issued by CN=API CA) is not from a certificate authority in"},
+		"of the API's CA": {raft(mixed), "issued by CN=API CA) is not signed by a certificate authority in"},
 		"other host":      {append(raft(good), "--advertise-raft", "n1.example:8300"), "is not valid for n1.example"},
 		"key for all":     {raft(open), "is accessible to all users"},
 		"one CA for both": {

@@ -41,8 +41,8 @@ func (o *quarantineOptions) bind(f *pflag.FlagSet) {
 		"length of the quarantine after proof of termination, in cluster time; "+
 			"can be shorter than the default only on a custom network")
 	f.DurationVar(&o.leaseDuration, "lease-duration", 0,
-		"cluster time after which a lease expires unless it is renewed; signing stops after half that time; "+
-			"at least 3m except on a custom network; set the same value on all nodes (0: no leases)")
+		"cluster time after which a lease expires unless it is renewed (0: no leases). Signing stops after half "+
+			"that time. The minimum is 3m, except on a custom network. Set the same value on all nodes")
 }
 
 func (o *quarantineOptions) checkTimes(customNetwork bool) error {

@@ -52,14 +52,14 @@ func (c *components) hangNotes() []node.Check {
 	var list []node.Check
 	if behind := c.logQueue.Behind(); behind >= logBlockedAfter {
 		list = append(list, node.Check{Name: "log", Detail: fmt.Sprintf(
-			"standard error is %v behind, and %d lines were dropped: check what reads it",
+			"writing to standard error is %v behind, and %d lines were dropped: check the program that reads the log",
 			behind.Round(time.Second), c.logQueue.Dropped())})
 	}
 	if reload.Hanging() > 0 {
 		list = append(list, node.Check{
 			Name: "files",
-			Detail: "a file system with certificates, tokens or settings does not answer: " +
-				"their previous versions stay in use",
+			Detail: "a file system with certificates, tokens or settings does not answer: the previous versions of " +
+				"these files stay in use",
 		})
 	}
 	return list
@@ -75,7 +75,7 @@ func (c *components) hangMetrics() []prometheus.Collector {
 		}, func() float64 { return float64(c.logQueue.Dropped()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "keysteward_file_reloads_hanging",
-			Help: "Checks for changed certificates, tokens or settings that are blocked by the file system.",
+			Help: "Reloads of certificates, tokens or settings that are blocked by the file system.",
 		}, func() float64 { return float64(reload.Hanging()) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "keysteward_dns_fallbacks_total",

@@ -161,8 +161,8 @@ func (o *recoverOptions) run(cmd *cobra.Command, log *slog.Logger) error {
 		done.Before.NodeID, done.Before.ClusterID, done.Address, done.Term, done.Index)
 	fmt.Fprintf(out, "The previous data is in %s.\n\n", done.Copy)
 	if done.Before.OutdatedCopy {
-		fmt.Fprintf(out, "This folder was a copy. BEFORE you start it, make sure that the original %s never "+
-			"starts again: both would sign.\n", done.Before.NodeID)
+		fmt.Fprintf(out, "This folder was a copy. BEFORE you start this node, make sure that the original %s never "+
+			"starts again. Otherwise both would sign.\n", done.Before.NodeID)
 	}
 	others := false
 	for _, m := range done.Before.Members {
@@ -171,8 +171,8 @@ func (o *recoverOptions) run(cmd *cobra.Command, log *slog.Logger) error {
 		}
 		if !others {
 			fmt.Fprintln(out,
-				"BEFORE you start it, delete the data folders of all other nodes. "+
-					"With their old data, they could form a second cluster:")
+				"BEFORE you start this node, delete the data folders of all other nodes. With their old data, they "+
+					"could form a second cluster:")
 		}
 		others = true
 		fmt.Fprintf(out, "  %s at %s%s\n",

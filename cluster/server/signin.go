@@ -37,9 +37,9 @@ func (o *signInOptions) bind(f *pflag.FlagSet) {
 		"issuer URL of an OpenID Connect provider (needs --oidc-client-id, --oidc-redirect-url and --oidc-roles)")
 	f.StringVar(&o.oidc.ClientID, "oidc-client-id", "", "client ID of this cluster at the provider")
 	f.StringVar(&o.secretFile, "oidc-client-secret-file", "",
-		"file with the client's secret (default: a public client)")
+		"file with the OIDC client secret (default: none, for a public client)")
 	f.StringVar(&o.oidc.RedirectURL, "oidc-redirect-url", "",
-		"https://HOST"+signin.CallbackPath+", with the host at which browsers open the page")
+		"https://HOST"+signin.CallbackPath+", where HOST is the host at which browsers open the web page")
 	f.StringVar(&o.roles, "oidc-roles", "", "file that maps the provider's users and groups to roles")
 	f.StringSliceVar(&o.oidc.Scopes, "oidc-scopes", []string{"email"},
 		"scopes to request besides openid; some providers need email,groups")

@@ -85,8 +85,8 @@ func (t *tlsOptions) open(raftHost string, log *slog.Logger) (c certificates, er
 		return c, nil
 	}
 	if shared := c.api.Shared(c.raft); shared != nil {
-		return c, fmt.Errorf("--tls-client-ca and --raft-tls-ca both contain %s: "+
-			"API clients must not have certificates of the members' CA",
+		return c, fmt.Errorf("--tls-client-ca and --raft-tls-ca both contain %s: the members' CA must not issue "+
+			"certificates to API clients",
 			shared.Subject)
 	}
 	return c, nil
@@ -150,8 +150,9 @@ func (c certificates) registerMetrics(r prometheus.Registerer) error {
 func (c certificates) checkCAs() error {
 	if c.api != nil && c.raft != nil {
 		if callers, members := c.raft.Covers(c.api); callers != nil {
-			return fmt.Errorf("an API client's certificate can authenticate as a member, because %s in --raft-tls-ca "+
-				"covers %s in --tls-client-ca: put only the members' own intermediate or CA into --raft-tls-ca",
+			return fmt.Errorf("an API client's certificate can authenticate as a member, because %s in "+
+				"--raft-tls-ca is the same as, or an issuer of, %s in --tls-client-ca: put only the members' "+
+				"own intermediate or CA into --raft-tls-ca",
 				members.Subject, callers.Subject)
 		}
 	}

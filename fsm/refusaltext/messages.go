@@ -6,8 +6,8 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"account-settled":    "the next nonce of funding account {account} on chain {chain} is already known",
 	"account-stopped":    "deposits from funding account {account} on chain {chain} are stopped: {reason}",
 	"account-unknown":    "funding account {account} on chain {chain} is unknown",
-	"account-unsettled": "the cluster has not yet found out which deposits funding account {account} on chain " +
-		"{chain} made after the restored backup",
+	"account-unsettled": "the cluster has not yet determined which deposits were made from funding account " +
+		"{account} on chain {chain} after the restored backup was taken",
 	"address-invalid":     "invalid address of {bytes} bytes",
 	"advance-invalid":     "cannot skip nonces from {from} to {to}",
 	"advance-outdated":    "cannot skip nonces from {from}: the next nonce is {next}",
@@ -32,9 +32,9 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"backup-checksum-differs": "the SHA-256 checksum of the uploaded backup does not match",
 	"backup-cluster-missing":  "a restore needs the backup's cluster ID",
 	"backup-differs":          "the backup's cluster ID or Raft index differs from the one specified",
-	"backup-level-high": "the backup has feature level {backup}, the cluster has {level}: " +
-		"upgrade all members (a new cluster reaches it within seconds)",
-	"backup-part-invalid":  "part of a backup with {bytes} bytes: expected 1 to {most}",
+	"backup-level-high": "the backup has feature level {backup}, but the cluster has {level}: upgrade all members " +
+		"(a new cluster raises its level within seconds)",
+	"backup-part-invalid":  "invalid backup part of {bytes} bytes: expected 1 to {most}",
 	"backup-part-outdated": "the next part of the backup is {next}, not {part}",
 	"backup-too-large":     "the backup is too large: expected at most {most-bytes} bytes in {most-parts} parts",
 	"backup-unreadable":    "the backup is unreadable",
@@ -43,7 +43,7 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 		"so the block for slot {slot} is refused",
 	"block-slot-used": "key {key} signed a block at slot {last}: " +
 		"another one at slot {slot} could be slashed",
-	"certificate-code-invalid": "a certificate that cannot continue needs the code {code}",
+	"certificate-code-invalid": "a report of a stuck certificate must have the code {code}",
 	"certificate-in-removal":   "certificate {certificate} is being removed",
 	"certificate-invalid": "invalid certificate of {bytes} bytes " +
 		"with serial number {serial}, valid from {from} to {to}",
@@ -52,8 +52,8 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"certificate-outdated": "certificate {project}/{cloud}/{reference} " +
 		"is in generation {current}, not {generation}",
 	"certificate-request-count-invalid": "{requests} certificate requests: expected 1 to {most}",
-	"certificate-request-outdated": "certificate {certificate} has request {current} " +
-		"of round {current-round} (waiting: {waiting}), not {request} of round {round}",
+	"certificate-request-outdated": "outdated report about request {request} of round {round}: certificate " +
+		"{certificate} has request {current} of round {current-round} (waiting: {waiting})",
 	"certificate-requests-outdated":  "all certificate requests are outdated",
 	"chain-differs":                  "chain {chain} has genesis {genesis}, not {given}",
 	"ciphertext-count-invalid":       "{ciphertexts} secrets to re-encrypt: expected 1 to {most}",
@@ -80,9 +80,10 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"cloud-key-incomplete": "a cloud's key needs a ciphertext, a public key and a request, " +
 		"of 1 to {most} bytes each",
 	"cloud-key-name-invalid": "a cloud's key needs a common name of 1 to {most} bytes",
-	"cloud-key-outdated": "key of generation {generation} for {object}, " +
-		"which is {state} in generation {current}",
-	"cloud-level-0":     "logical cloud {project}/{cloud} has level 0, so it has no {what}: use a cloud of level 1",
+	"cloud-key-outdated": "the key for {object} is from generation {generation}, " +
+		"but the cloud is {state} in generation {current}",
+	"cloud-level-0": "logical cloud {project}/{cloud} has level 0, so it has no {what}: " +
+		"use a cloud of level 1",
 	"cloud-level-fixed": "the level of {object} cannot be changed: delete it and create it again",
 	"cloud-live": "{object} is {state}: to change more than its metadata, upgrade all members, or " +
 		TerminateFirst,
@@ -102,8 +103,8 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"command-too-long": "command of {bytes} bytes: expected at most {most}",
 	"custody-was-remote": "pod {pod} with UID {uid} has used the remote signer, so it cannot get keystores: " +
 		"start a new pod, or use another --pod-uid",
-	"custody-differs": "pod {pod} already has keys of the other kind (remote signer: {remote}): " +
-		"a pod cannot use both keystores and the remote signer",
+	"custody-differs": "pod {pod} cannot use both keystores and the remote signer: it already has or has requested " +
+		"keys of the other kind (remote signer: {remote})",
 	"data-key-in-use": "data key version {version} is still in use",
 	"deposit-data-invalid": "invalid deposit for key {key}: withdrawal credentials of {credentials-bytes} bytes, " +
 		"signature of {signature-bytes} bytes",
@@ -111,35 +112,37 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"deposit-not-planned": "no deposit is planned for key {key}",
 	"deposit-transaction-invalid": "invalid deposit transaction for key {key}: " +
 		"{bytes} bytes, hash of {hash-bytes} bytes",
-	"erasure-after-undone-import": "key {key} counts as exported only because a restore has undone its import, " +
-		"so the keystore of that export may be gone: import the key, and export it again",
+	"erasure-after-undone-import": "key {key} counts as exported only because a restore has undone its import, so " +
+		"the keystore of the earlier export may no longer exist: import the key, and export it again",
 	"erasure-count-invalid": "cannot erase {keys} keys: expected 1 to {most}",
 	"erasure-during-exit": "the exit of key {key} is not on the chain yet, " +
 		"and the cluster may have to send it again: wait until the chain shows it",
 	"erasure-of-derived": "key {key} is derived from the seed, so it has no secret of its own to erase: " +
 		"only imported keys have one",
-	"erasure-of-retired": "key {key} is retired without an export, and its stake is not withdrawn, " +
-		"so the cluster may have the only copy of its secret: erase it after the withdrawal, " +
-		"but do not exit a validator that its owner still runs",
-	"erasure-of-staked": "key {key} is not exported, and is not retired with its stake withdrawn, " +
-		"so the cluster may have the only copy of its secret: export it, or exit it and wait for the withdrawal",
-	"erasure-unconfirmed": "key {key} counts as exported ({export}), but its secret may never have arrived: " +
-		"open the keystore of that export with its password, then confirm that with --keystores-opened",
-	"export-id-invalid":      "an export needs an ID of 1 to {most} bytes",
-	"feature-level-low":      "this needs feature level {needed}, the cluster has {level}: upgrade all members",
+	"erasure-of-retired": "key {key} was retired without an export, and its stake is not withdrawn, so the cluster " +
+		"may have the only copy of its secret: erase the secret after the withdrawal, but do not exit a " +
+		"validator that its owner still runs",
+	"erasure-of-staked": "the cluster may have the only copy of the secret of key {key}, because the key is " +
+		"neither exported nor retired with its stake withdrawn: export the key, or exit it and wait for the " +
+		"withdrawal",
+	"erasure-unconfirmed": "key {key} counts as exported ({export}), but its keystore may never have been " +
+		"received: open the keystore of that export with its password, then confirm with --keystores-opened",
+	"export-id-invalid": "an export needs an ID of 1 to {most} bytes",
+	"feature-level-low": "this operation needs feature level {needed}, but the cluster has {level}: " +
+		"upgrade all members",
 	"fence-outdated":         "the allocation of pod {pod} has fence {current}, not {fence}",
 	"final-block-incomplete": "a finalized block needs a chain ID, a genesis hash and its own hash",
-	"found-key-duplicate":    "key {position} of the search is a duplicate",
-	"found-key-invalid": "key {position} of the search is invalid: " +
-		"public key of {pubkey-bytes} bytes, seed index {index}, transaction hash of {hash-bytes} bytes",
+	"found-key-duplicate":    "key {position} in the search results is a duplicate",
+	"found-key-invalid": "key {position} in the search results is invalid: public key of {pubkey-bytes} bytes, " +
+		"seed index {index}, transaction hash of {hash-bytes} bytes",
 	"generation-outdated": "{object} is {state} in generation {current}, not {generation}",
 	"identity-behind-rsync": "{object} cannot have both identities and the cluster {provider}/{cluster}, " +
 		"because rsync cannot request tokens: " +
 		"register the cluster directly, or give it a cloud without identities",
 	"identity-excludes-tokens": "user {user} of {object} has an identity, so it cannot get an access token: " +
 		"the person must sign in with keysteward login --sso",
-	"identity-invalid": "the identity of {user} in {object} needs a user of that name, " +
-		"and one of email, subject and group",
+	"identity-invalid": "the identity of {user} in {object} needs a user of that name, and exactly one of the " +
+		"fields email, subject and group",
 	"imported-history-invalid": "invalid slashing protection history of key {key}",
 	"imported-key-invalid": "key {position} is invalid: public key of {pubkey-bytes} bytes, " +
 		"encrypted secret of {secret-bytes} bytes",
@@ -170,10 +173,11 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"keyring-invalid":        "invalid keyring of {bytes} bytes",
 	"keyring-missing":        "the cluster has no keyring yet",
 	"keyring-outdated":       "the keyring has revision {current}, not {revision}",
-	"keyring-restored": "the keyring changed: " +
-		"it is from restore {restore}, the cluster is at restore {current}",
-	"keyring-too-new":              "the cluster has secrets that this keyring cannot decrypt",
-	"keyring-versions-invalid":     "data key versions {oldest} to {newest} cannot follow {was-oldest} to {was-newest}",
+	"keyring-restored": "the keyring is outdated: it is from restore {restore}, " +
+		"but the cluster is at restore {current}",
+	"keyring-too-new": "the cluster has secrets that this keyring cannot decrypt",
+	"keyring-versions-invalid": "the range of data key versions cannot change from " +
+		"{was-oldest}-{was-newest} to {oldest}-{newest}",
 	"keys-in-quarantine":           "the keys of pod {pod} are in quarantine: stop its validator",
 	"kubeconfig-missing":           "a Kubernetes cluster needs a kubeconfig",
 	"kubeconfig-without-reference": "a kubeconfig needs a cluster reference",
@@ -187,10 +191,10 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 		"resume people whose accounts were deleted at the identity provider",
 	"network-differs": "the data belongs to " +
 		"the chain with genesis validators root {recorded}, not {given}",
-	"network-has-history": "cannot change the genesis: the cluster was asked to sign with keys that may have had a " +
-		"signer outside it ({keys} in all, such as {key}). " +
-		"Their signing histories have epochs of the wrong network, so they could be slashed. " +
-		"Stop the pods and this cluster, and move the keys from their former signer into a new cluster",
+	"network-has-history": "cannot change the genesis: the cluster was asked to sign with keys that may have had " +
+		"an outside signer ({keys} in all, such as {key}). Their signing histories contain epochs of the " +
+		"wrong network, so the keys could be slashed. Stop the pods and this cluster, and move the keys from " +
+		"their former signer into a new cluster",
 	"network-invalid": "a network needs a chain ID " +
 		"or a genesis validators root of 32 bytes; this root has {bytes}",
 	"nonce-invalid":             "invalid nonce {nonce}",
@@ -211,8 +215,8 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"parent-unknown":            "{kind} {name} does not exist",
 	"pod-invalid":               "a pod needs a namespace, a name and a UID of 1 to {most} bytes without slashes",
 	"pod-proof-invalid":         "invalid proof of termination {kind} from Kubernetes",
-	"pool-short": "pod {pod} needs {missing} more, " +
-		"{free} are free, and deposits are disabled: no key was assigned",
+	"pool-short": "not enough free keys: pod {pod} lacks {missing}, {free} are free, and deposits are disabled: no " +
+		"key was assigned",
 	"proof-invalid": "unknown proof of termination {kind}",
 	"provider-has-clusters": "cluster provider {provider} has clusters that are reached directly: " +
 		"delete them before you connect it to rsync",
@@ -224,22 +228,22 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"replacement-fee-low": "the replacement transaction for key {key} must pay more than the current fee cap of " +
 		"{cap} and tip of {tip} wei per gas",
 	"replacement-invalid":       "invalid replacement transaction for key {key}: {bytes} bytes, hash {hash}",
-	"replacement-nonce-differs": "the deposit for key {key} has nonce {expected}, its replacement has {nonce}",
+	"replacement-nonce-differs": "the deposit for key {key} has nonce {expected}, but its replacement has {nonce}",
 	"restore-discards-changes": "cluster {cluster} has keys, deposits or clouds: " +
-		"changes after the backup would be lost",
-	"restore-incomplete": "the restore cannot be confirmed yet, missing {missing}: " +
+		"the restore would discard all changes made after the backup",
+	"restore-incomplete": "the restore cannot be confirmed yet (missing {missing}): " +
 		"see keysteward restore status",
 	"restore-name-invalid":  "a restore needs a name of 1 to {most} bytes",
 	"restore-not-uploaded":  "no backup was uploaded for restore {restore}",
 	"restore-outdated":      "the last restore is {last}, not {restore}",
 	"restore-proof-invalid": "only an operator can confirm a restore",
-	"restore-replaces-cluster": "cluster {cluster} has keys, deposits or clouds, " +
-		"and the backup is from cluster {backup}",
+	"restore-replaces-cluster": "cluster {cluster} has keys, deposits or clouds, which the restore would replace " +
+		"with a backup of another cluster, {backup}",
 	"restore-unconfirmed": "restore {restore} is not confirmed: see keysteward restore status",
 	"resume-outdated": "funding account {account} has transactions that you have not confirmed: " +
 		"deposits stopped because of nonces below {stopped}, but you confirmed only those below {confirmed}: {reason}",
 	"retire-reason-invalid": "invalid reason to retire a key: {reason}",
-	"revision-invalid":      "revision {revision} cannot have been applied: the newest is {wanted}",
+	"revision-invalid":      "revision {revision} cannot have been applied: the newest revision is {wanted}",
 	"search-finished":       "the search for deposits is finished",
 	"search-incomplete":     "a search for deposits needs a chain ID, a genesis hash and a contract",
 	"search-outdated":       "the search for deposits continues at seed index {next}, not {from}",
@@ -249,9 +253,11 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"seed-invalid":          "the seed or its fingerprint is empty",
 	"seed-missing":          "the cluster has no seed: set it with keysteward init",
 	"session-ended":         "leadership session {session} has ended: the current one is {current}",
-	"key-runs-elsewhere": "key {key} signed outside the cluster, or its keystore is still elsewhere (see keysteward " +
-		"keys show): stop the other validator client permanently, then repeat with --confirm-stopped",
-	"pause-invalid":        "{targets} targets: expected 1 to {max}, and a reason for a pause",
+	"key-runs-elsewhere": "key {key} has signed outside the cluster, or a copy of its keystore still exists " +
+		"elsewhere (see keysteward keys show): stop the other validator client permanently, then repeat with " +
+		"--confirm-stopped",
+	"pause-invalid": "invalid request with {targets} targets: expected 1 to {max} targets, " +
+		"and a pause also needs a reason",
 	"pause-target-unknown": "{target} does not exist or has no keys: nothing was paused",
 	"signing-paused":       "key {key} is paused (pause of {target}): keysteward status shows why",
 
@@ -261,8 +267,8 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"signing-clocks-differ": "the message is for slot {slot}, but the leader's clock is at slot {present}: " +
 		"correct the clocks",
 	"signing-history-raised": "another validator may have signed with key {key}: signing starts after epoch {epoch}",
-	"signing-history-unknown": "another validator may have signed with key {key}: " +
-		"its blocks are refused until its first attestation has been refused and that epoch has ended",
+	"signing-history-unknown": "another validator may have signed with key {key}: block proposals are refused " +
+		"until the key's first attestation request has been refused and the epoch of that request has ended",
 	"signing-request-invalid": "invalid signing request: signing root of {root-bytes} bytes, slot {slot}",
 	"spare-keys-invalid":      "cannot keep {keys} spare keys: expected at most {most}",
 	"stake-change-differs":    "the ID {id} belongs to another stake change: choose a new one",
@@ -274,7 +280,7 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 		"and this report covers only those below {nonce}",
 	"token-exists":          "token {token} already exists: {name}, role {role}",
 	"token-expiry-invalid":  "a token cannot expire before 1970",
-	"token-hash-invalid":    "a token's SHA-256 has {expected} bytes, not {bytes}",
+	"token-hash-invalid":    "invalid SHA-256 hash of a token: expected {expected} bytes, got {bytes}",
 	"token-limit-invalid":   "invalid or duplicate namespace or project {limit}",
 	"token-limits-too-many": "a token for {limits} namespaces or projects: expected at most {most}",
 	"token-name-invalid":    "a token needs a name of 1 to {most} bytes",
@@ -299,14 +305,15 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 		"stop the other validator client, then run keysteward resume --confirm-stopped with this key",
 	"keystores-paused": "no pod gets a keystore while signing is paused for {target}: " +
 		"keysteward status shows why, and how to resume",
-	"keystore-waits": "key {key} ran elsewhere, or may have done so before a restore: " +
-		"wait until the servers' --rest-after-proof has passed to get its keystore",
+	"keystore-waits": "key {key} ran elsewhere, or may have run elsewhere before a restore: its keystore is " +
+		"withheld until the time set by the servers' --rest-after-proof has passed",
 	"keystore-not-held":    "pod {pod} no longer holds key {key}: repeat the request",
 	"keystore-with-signer": "key {key} is in use by the remote signer",
-	"export-blocked": "key {key} may still run where it ran before a restore or its retirement (see keysteward keys " +
-		"show): stop its other validator client, then run keysteward resume --confirm-stopped with this key",
-	"export-waits": "another validator may have signed with key {key} within the servers' --rest-after-proof: " +
-		"keysteward keys show prints when the wait ends",
+	"export-blocked": "the validator client that used key {key} before a restore or the key's retirement may still " +
+		"be running (see keysteward keys show): stop that client, then run keysteward resume " +
+		"--confirm-stopped with this key",
+	"export-waits": "another validator may have signed with key {key} within the time set by the servers' " +
+		"--rest-after-proof: keysteward keys show prints when the wait ends",
 	"move-allows-keystores": "key {key} is in pool {from}, " +
 		"which has spec.keystores false, and pool {to} allows keystores: " +
 		"an admin of the whole cluster must change one of the pools first",
@@ -329,25 +336,25 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 		"use another key for these credentials",
 	"deposit-terms-differ": "the withdrawal credentials or the amount of the deposit " +
 		"for key {key} differ from those recorded for the key",
-	"owner-disputed": "a restore disputes the withdrawal address of pool {pool}: " +
-		"see keysteward restore status, and apply the pool",
-	"key-not-offered": "key {key} is neither offered nor an imported key without a deposit: " +
-		"create one with keysteward keys generate",
-	"key-offered": "key {key} is offered: its secret stays in the cluster, and nothing is paid for it, " +
-		"until its first deposit is final",
+	"owner-disputed": "the withdrawal address of pool {pool} is disputed after a restore: see keysteward restore " +
+		"status, and apply the pool again",
+	"key-not-offered": "key {key} is neither an offered key nor an imported key without a deposit: create an " +
+		"offered key with keysteward keys generate",
+	"key-offered": "key {key} is offered: until its first deposit is final, its secret stays in the cluster, and " +
+		"the cluster pays nothing for it",
 	"key-requested": "pod {pod} has a pending request that involves key {key}: " +
 		"wait until the request completes, or withdraw it with keysteward release",
-	"key-shared": "the pods of a shared pool sign with key {key}: " +
-		"move it to a pool that is not shared first, or use force",
+	"key-shared": "the pods of a shared pool sign with key {key}: first move the key to a pool that is not shared " +
+		"(only an export can be forced without that step)",
 	// Released proxies recognize this refusal by its first two words.
 	"lost-race": "lost race: the cluster has already signed a different message for this duty of key {key}, " +
 		"for another pod of the pool",
-	"offer-differs": "batch {batch} exists with {count} keys of {gwei} gwei: " +
-		"repeat it with these values, or name another batch",
+	"offer-differs": "batch {batch} already exists with {count} keys of {gwei} gwei: repeat the command with these " +
+		"values, or use another batch name",
 	"offer-invalid": "invalid batch {batch}",
-	"offers-unknown": "deposit data may exist that this cluster does not know, because a backup was restored or the " +
+	"offers-unknown": "this cluster may have no record of some deposit data, because a backup was restored or the " +
 		"seed was used before: register all files that you have distributed with keysteward keys generate " +
-		"--earlier, or confirm that there are none with --no-earlier-files",
+		"--earlier, or use --no-earlier-files to confirm that there are no such files",
 	"pool-differs": "pod {pod} uses pool {pool}, and a pod's keys must all come from one pool: " +
 		"name that pool, or release the pod first",
 	"pool-in-use": "pool {pool} still has {keys} keys and {pods} pods: " +

@@ -32,7 +32,11 @@ func Of(detail string) string {
 		return detail
 	}
 	if refusal.LeftOut > 0 {
-		return fmt.Sprintf("earlier refusals without a record: %d; %s", refusal.LeftOut, text)
+		return fmt.Sprintf(
+			"earlier refusals not recorded in the audit log: %d; this refusal: %s",
+			refusal.LeftOut,
+			text,
+		)
 	}
 	return text
 }

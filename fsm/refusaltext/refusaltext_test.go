@@ -10,7 +10,8 @@ func TestRefusalsAreRenderedAsSentences(t *testing.T) {
 	t.Parallel()
 	for detail, want := range map[string]string{
 		"fence-outdated fence=3 pod=ns/a current=4": "the allocation of pod ns/a has fence 4, not 3",
-		"left-out=7 fence-outdated fence=3 pod=ns/a current=4": "earlier refusals without a record: 7; " +
+		"left-out=7 fence-outdated fence=3 pod=ns/a current=4": "earlier refusals not recorded in the audit " +
+			"log: 7; this refusal: " +
 			"the allocation of pod ns/a has fence 4, not 3",
 		`nothing-to-release pod="ns/a \"b\" {fence} pod=c"`: `pod ns/a "b" {fence} pod=c ` +
 			`has no keys and no request: nothing to release`,

@@ -155,7 +155,7 @@ func (s *Shipper) shipWithWatchdog(view *fsm.View) (more bool, err error) {
 	reported := make(chan struct{})
 	report := time.AfterFunc(s.hangsAfter, func() {
 		defer close(reported)
-		s.logFailure(fmt.Errorf("the file system has not answered for %v", s.hangsAfter))
+		s.logFailure(fmt.Errorf("the file system has not responded for %v", s.hangsAfter))
 	})
 	more, err = s.ship(view)
 	if !report.Stop() {
@@ -340,8 +340,13 @@ func (s *Shipper) logFailure(err error) {
 	s.metrics.errors.Inc()
 	text := err.Error()
 	if s.failure.Swap(&text) == nil {
-		s.log.Error("cannot write audit file: records are lost if the cluster drops them first",
-			"file", s.cfg.Path, "error", err)
+		s.log.Error(
+			"cannot write audit file: unwritten records are lost if the cluster drops them before writing resumes",
+			"file",
+			s.cfg.Path,
+			"error",
+			err,
+		)
 	}
 }
 

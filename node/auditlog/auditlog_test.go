@@ -189,7 +189,7 @@ func TestWriteThatHangsIsReportedAndCaughtUp(t *testing.T) {
 	var running sync.WaitGroup
 	running.Go(func() { _ = s.shipper.Run(ctx) })
 	require.Eventually(t, func() bool {
-		return strings.Contains(s.shipper.Check().Detail, "record 1: the file system has not answered")
+		return strings.Contains(s.shipper.Check().Detail, "record 1: the file system has not responded")
 	}, time.Minute, time.Millisecond)
 	require.False(t, s.shipper.Check().OK)
 	s.change(3)

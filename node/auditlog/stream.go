@@ -14,7 +14,9 @@ import (
 // stopGrace is how long a stopping node waits for the reader of a stream.
 const stopGrace = time.Second
 
-var errNotRead = errors.New("nothing reads the audit stream: the remaining records are written at the next start")
+var errNotRead = errors.New(
+	"no process is reading the audit stream: the remaining records will be written at the next start",
+)
 
 // stream is an output that cannot be read back, synced or repaired, such as a container's standard
 // output.

@@ -140,7 +140,7 @@ func (r *Reader) next() error {
 	last := head&lastPartFlag != 0
 	trailerTooLong := last && length > maxTrailer
 	if length == 0 || length > maxChunk || trailerTooLong {
-		return fmt.Errorf("%w: part of %d bytes after byte %d", ErrDamaged, length, r.n)
+		return fmt.Errorf("%w: invalid part length of %d bytes after byte %d", ErrDamaged, length, r.n)
 	}
 	if r.buffer == nil {
 		r.buffer = make([]byte, maxChunk)
@@ -174,7 +174,7 @@ func (r *Reader) end(trailer []byte) error {
 	var more [1]byte
 	switch n, err := io.ReadFull(r.in, more[:]); {
 	case n > 0:
-		return fmt.Errorf("%w: data after the end", ErrDamaged)
+		return fmt.Errorf("%w: unexpected data after the end of the backup", ErrDamaged)
 	case !errors.Is(err, io.EOF):
 		return fmt.Errorf("read backup: %w", err)
 	}

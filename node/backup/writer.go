@@ -28,7 +28,7 @@ const (
 	tagBytes     = sha256.Size
 )
 
-var errNoKey = errors.New("the key of a backup is empty")
+var errNoKey = errors.New("the backup key is empty")
 
 // Writer writes a backup. The caller passes the snapshot stream to Write, and calls Close to end
 // the file. Without Close, readers reject the file as truncated.
@@ -55,7 +55,7 @@ func NewWriter(out io.Writer, key Key, m *Manifest) (*Writer, error) {
 		return nil, fmt.Errorf("manifest of a backup: %w", err)
 	}
 	if len(encoded) > maxManifest {
-		return nil, fmt.Errorf("manifest of a backup: %d bytes, at most %d", len(encoded), maxManifest)
+		return nil, fmt.Errorf("backup manifest is too large: %d bytes, expected at most %d", len(encoded), maxManifest)
 	}
 	w := &Writer{
 		out:         out,

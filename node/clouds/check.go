@@ -164,7 +164,8 @@ func (w *clusterWorker) checkCredential(
 	}
 	r.Credential = fsmpb.UserCredential_USER_CREDENTIAL_TOKEN
 	r.Notes = append(r.Notes,
-		"users get service account tokens instead; a kubeconfig from keysteward kubeconfig get --exec renews them")
+		"users get service account tokens instead; to renew the tokens automatically, use a kubeconfig from "+
+			"keysteward kubeconfig get --exec")
 	return nil
 }
 

@@ -207,7 +207,8 @@ func (c *Controller) worker(ctx context.Context, key clusterKey) (*clusterWorker
 		}
 		if !sleep.UnlessCalled(ctx, pollEvery, nil) {
 			return nil, reasonErrorf(CodeInternal,
-				"this node does not apply logical clouds now: it lost its leadership, or a restore is not confirmed")
+				"this node is not applying logical clouds: it is no longer the leader, or a restore is not "+
+					"confirmed yet")
 		}
 	}
 }

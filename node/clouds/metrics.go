@@ -70,8 +70,8 @@ func newMetrics(registry prometheus.Registerer, _ *Controller) (*metrics, error)
 		}, []string{"result"}),
 		driftObjects: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "keysteward", Name: "cloud_swept_total",
-			Help: "Objects that drift checks deleted as unused, " +
-				"reapplied as missing or changed, or skipped as created by a newer cluster state.",
+			Help: "Objects handled by drift checks: deleted (unused), reapplied (missing or changed), or skipped " +
+				"(newer than the cluster state).",
 		}, []string{"what"}),
 	}
 	var errs []error

@@ -167,8 +167,11 @@ func (w rsyncRoute) check(ctx context.Context, r *Report, mover *fsmpb.Caller) e
 	}
 	client.Close()
 	r.Version = rsyncVersion
-	r.Notes = append(r.Notes, "only rsync and etcd were tested; EMCO must know the cluster as "+w.key.String()+
-		", and its monitor must run there")
+	r.Notes = append(
+		r.Notes,
+		"only rsync and etcd were tested; the cluster must be registered in EMCO as "+w.key.String()+
+			", and EMCO's monitor must run in that cluster",
+	)
 	if h := w.registration().GetHealth(); h.GetCode() == CodeUnreachable {
 		return reasonErrorf(h.GetCode(), "%s", h.GetDetail())
 	}

@@ -25,7 +25,7 @@ const (
 
 const stallPrefix = "stall "
 
-var errLogFault = errors.New("not a fault of a log")
+var errLogFault = errors.New("unknown log fault")
 
 // parse returns the error with which a write must fail, or the time by which it must be delayed.
 func (l LogFault) parse() (err error, delay time.Duration) { //nolint:revive,staticcheck // err is data, not a failure
@@ -59,7 +59,7 @@ func (f Folder) StallLog(node string, by time.Duration) error {
 // HealLog ends FailLog and StallLog.
 func (f Folder) HealLog(node string) error {
 	if err := os.Remove(f.logFile(node)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("heal the log of %s: %w", node, err)
+		return fmt.Errorf("clear the log fault of %s: %w", node, err)
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ func (f Folder) SetDiverging(node string, diverging bool) error {
 		return f.writeFile(f.divergingFile(node), "")
 	}
 	if err := os.Remove(f.divergingFile(node)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("have %s apply as others do: %w", node, err)
+		return fmt.Errorf("disable state divergence on %s: %w", node, err)
 	}
 	return nil
 }

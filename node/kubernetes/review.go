@@ -159,7 +159,7 @@ func requireTLS(config *rest.Config) error {
 	}
 	switch {
 	case config.Insecure:
-		return errors.New("insecure-skip-tls-verify trusts any server: set its CA instead")
+		return errors.New("insecure-skip-tls-verify trusts any server: set the API server's CA instead")
 	case !outside.IsConfidential(server):
 		return fmt.Errorf("%s://%s does not use TLS", server.Scheme, server.Host)
 	}
@@ -276,7 +276,7 @@ func (r *Reviewer) podOf(status authentication.TokenReviewStatus) (podtoken.Pod,
 		return podtoken.Pod{}, fmt.Errorf("%w: %s", podtoken.ErrRefused, fmt.Sprintf(format, args...))
 	}
 	if !status.Authenticated {
-		return reject("it expired, was modified, or its pod was deleted")
+		return reject("the token has expired or was modified, or its pod was deleted")
 	}
 	// Check the audience in the response, because very old API servers ignore the audience in the
 	// request.

@@ -277,7 +277,11 @@ func (k *Link) receiveHello(c *linkConn) (protocol byte, target string, err erro
 		return 0, "", err
 	}
 	if ok && secured.ConnectionState().NegotiatedProtocol != alpnOf(protocol) {
-		return 0, "", fmt.Errorf("%w: protocol %q under another name", errHello, protocol)
+		return 0, "", fmt.Errorf(
+			"%w: protocol %q differs from the protocol negotiated by TLS (ALPN)",
+			errHello,
+			protocol,
+		)
 	}
 	return protocol, target, nil
 }

@@ -129,7 +129,7 @@ func (p *headerParser) addHeader(line string) error {
 	case strings.Contains(value, " #"):
 		return errors.New("the comment would be sent as part of the value: move it to its own line")
 	case len(p.section) == 0:
-		return fmt.Errorf("the URLs have several hosts: name the host for this header in a line %s above it",
+		return fmt.Errorf("the URLs have several hosts: add a line %s above this header to select its host",
 			p.validSections())
 	}
 	for _, service := range p.section {

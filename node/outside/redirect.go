@@ -16,7 +16,7 @@ type RedirectError struct {
 
 // Error implements error.
 func (e *RedirectError) Error() string {
-	return "the server redirects to " + e.To + ", and credentials follow no redirect to another server: " +
+	return "the server redirects to " + e.To + ", and credentials are not sent to another server: " +
 		"correct the address, or the gateway in front of it"
 }
 

@@ -38,8 +38,8 @@ func (m *Material) checkChainUsage(cfg Config, now time.Time) error {
 
 func forbiddenUse(path string, use x509.ExtKeyUsage) error {
 	return fmt.Errorf(
-		"%w: a certificate authority of %s has an extended key usage that forbids %s certificates: "+
-			"use another certificate authority",
+		"%w: a certificate authority in %s has an extended key usage that forbids %s certificates: use another "+
+			"certificate authority",
 		ErrFiles, path, useNames[use])
 }
 

@@ -43,7 +43,7 @@ func (m *Material) check(cfg Config, now time.Time) error {
 			err, cfg.Cert)
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %s (issued by %s) is not from a certificate authority in %s: %w",
+		return fmt.Errorf("%w: %s (issued by %s) is not signed by a certificate authority in %s: %w",
 			ErrFiles, cfg.Cert, leaf.Issuer, cfg.CA, err)
 	}
 	return nil

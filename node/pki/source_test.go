@@ -128,7 +128,7 @@ func TestOpenRejectsInvalidFiles(t *testing.T) {
 		}, "private key does not match"},
 		"other authority": {
 			func(b *bench) { stranger.Write(b, b.dir, hosts); pkitest.Replace(b, b.files.CA, b.authority.PEM()) },
-			"(issued by CN=API CA) is not from a certificate authority in",
+			"(issued by CN=API CA) is not signed by a certificate authority in",
 		},
 		"for another host": {
 			func(b *bench) { b.authority.Write(b, b.dir, []string{"n2.example"}) }, "is not valid for n1.example",

@@ -178,7 +178,7 @@ func (k *verifier) check() error {
 	case f.Last > want.SnapshotIndex && k.contiguousFrom > want.SnapshotIndex+1:
 		return fmt.Errorf("%w: entries %d to %d are missing", ErrDamaged, want.SnapshotIndex+1, k.contiguousFrom-1)
 	case lost:
-		return fmt.Errorf("%w: the log ends with entry %d of term %d, but entry %d of term %d was written",
+		return fmt.Errorf("%w: the log ends with entry %d of term %d, but entry %d of term %d was written earlier",
 			ErrDamaged, f.Last, f.LastTerm, k.mark.last, k.mark.lastTerm)
 	case f.Term < minTerm:
 		return fmt.Errorf(

@@ -19,7 +19,7 @@ import (
 func (r *openedKeyring) deriveBackupSecret() error {
 	secret, err := hkdf.Key(sha256.New, r.root, []byte(r.clusterID), "keysteward backups 1", KeySize)
 	if err != nil {
-		return fmt.Errorf("derive the key of backups: %w", err)
+		return fmt.Errorf("derive the backup authentication key: %w", err)
 	}
 	r.backupSecret = takeSecret(secret)
 	return nil

@@ -34,7 +34,7 @@ var (
 	// ErrLastKey says that no other key-encryption key wraps the root key.
 	ErrLastKey = errors.New("cannot remove the last key-encryption key")
 	// ErrRemoved says that the key was removed earlier, and can be added again only by force.
-	ErrRemoved = errors.New("key-encryption key was removed before")
+	ErrRemoved = errors.New("key-encryption key was previously removed")
 	// ErrLockedOut says that removing the key would leave members without a key that opens the
 	// keyring.
 	ErrLockedOut = errors.New("members would have no usable key-encryption key")

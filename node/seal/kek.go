@@ -63,7 +63,7 @@ func joinOnOneLine(failures []error) (all error) {
 
 // ErrNotWrapped says that the keyring has no copy of the root key that this key-encryption key can
 // decrypt.
-var ErrNotWrapped = errors.New("key-encryption key does not open the keyring")
+var ErrNotWrapped = errors.New("key-encryption key cannot decrypt the keyring")
 
 // kinds maps each kind of key-encryption key to its constructor, which receives the text after
 // "KIND:".
@@ -91,5 +91,5 @@ func WrapFor(to Identity, plaintext, additional []byte) ([]byte, error) {
 	if to.Kind() == "tpm" {
 		return wrapForTPM(to, plaintext, additional)
 	}
-	return nil, fmt.Errorf("%w: %s has no public part", ErrKEK, to.ID)
+	return nil, fmt.Errorf("%w: %s has no public key", ErrKEK, to.ID)
 }

@@ -132,7 +132,7 @@ func (d dataKeys) versions() []uint32 {
 
 func decodeDataKeys(b []byte) (current uint32, keys dataKeys, err error) {
 	if len(b) < versionBytes || (len(b)-versionBytes)%dataKeyBytes != 0 {
-		return 0, nil, fmt.Errorf("data keys of %d bytes: %w", len(b), ErrOpen)
+		return 0, nil, fmt.Errorf("data keys have an invalid length of %d bytes: %w", len(b), ErrOpen)
 	}
 	current = binary.BigEndian.Uint32(b)
 	keys = make(dataKeys)

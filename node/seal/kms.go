@@ -165,10 +165,12 @@ func (k kmsKEK) Unwrap(ctx context.Context, _ string, wrapped, additional []byte
 const kmsMaxResponse = 128 << 10
 
 var (
-	errKMSRoundTrip = errors.New("KMS plugin decrypts to another value than it encrypted")
-	errKMSHealth    = errors.New("KMS plugin is unhealthy")
-	errKMSAnswer    = errors.New("KMS plugin violates the protocol")
-	errKMSCall      = errors.New("KMS plugin call failed")
+	errKMSRoundTrip = errors.New(
+		"KMS plugin failed the round-trip check: the decrypted value differs from the original",
+	)
+	errKMSHealth = errors.New("KMS plugin is unhealthy")
+	errKMSAnswer = errors.New("KMS plugin violates the protocol")
+	errKMSCall   = errors.New("KMS plugin call failed")
 	// errKMSRefused says that the plugin was reached, and answered with an error.
 	errKMSRefused = fmt.Errorf("%w", errKMSCall)
 )
@@ -346,10 +348,10 @@ func decodeEnvelope(b []byte) (kmsEnvelope, error) {
 		return e, fmt.Errorf("envelope: %w: %w", ErrOpen, err)
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return e, fmt.Errorf("data after the envelope: %w", ErrOpen)
+		return e, fmt.Errorf("unexpected data after the envelope: %w", ErrOpen)
 	}
 	if e.Version != kmsEnvelopeVersion {
-		return e, fmt.Errorf("envelope of version %d, this program supports %d: %w",
+		return e, fmt.Errorf("envelope has version %d, but this program supports version %d: %w",
 			e.Version, kmsEnvelopeVersion, ErrOpen)
 	}
 	if err := checkEncrypted(e.Ciphertext, e.KeyID, e.Annotations); err != nil {

@@ -144,7 +144,7 @@ func TestInvalidPluginResponses(t *testing.T) {
 		"bad annotation":  {func(s *pluginState) { s.Fault = "annotation's name" }, "fully qualified"},
 		"annotations":     {func(s *pluginState) { s.Fault = "long annotations" }, "annotations of"},
 		"endless answer":  {func(s *pluginState) { s.Fault = "endless annotations" }, "larger than max"},
-		"forgets":         {func(s *pluginState) { s.Fault = "forgets" }, "decrypts to another value"},
+		"forgets":         {func(s *pluginState) { s.Fault = "forgets" }, "failed the round-trip check"},
 		"short key":       {func(s *pluginState) { s.Fault = "short key" }, "key of 31 bytes"},
 	} {
 		plugin.set(func(s *pluginState) { *s = good; c.change(s) })

@@ -16,7 +16,7 @@ var errNoCluster = errors.New("keyring without a cluster ID")
 
 // ErrCannotWrap says that this node cannot wrap the root key for a key-encryption key, because the
 // key is not available on this node and has no public part.
-var ErrCannotWrap = errors.New("this node cannot encrypt for key-encryption key")
+var ErrCannotWrap = errors.New("this node cannot wrap the root key with key-encryption key")
 
 // openedKeyring is a keyring together with its decrypted root key. The root key is in memory only
 // while the keyring is being opened or changed.
@@ -106,7 +106,7 @@ func openWithKEK(ctx context.Context, clusterID string, rec keyringRecord, kek K
 	}
 	root, err := kek.Unwrap(ctx, clusterID, wrapped.Root, encodeAdditionalData("root-key", clusterID, identity.ID))
 	if err != nil {
-		return nil, fmt.Errorf("unwrap root key by %s: %w", identity.ID, err)
+		return nil, fmt.Errorf("unwrap root key with %s: %w", identity.ID, err)
 	}
 	plain, err := decrypt(root, rec.Keys, rec.additionalData(clusterID))
 	if err != nil {
@@ -150,7 +150,7 @@ func (r *openedKeyring) wrapWithKEK(ctx context.Context, kek KEK) error {
 	}
 	root, err := kek.Wrap(ctx, r.clusterID, r.root, encodeAdditionalData("root-key", r.clusterID, identity.ID))
 	if err != nil {
-		return fmt.Errorf("wrap root key by %s: %w", identity.ID, err)
+		return fmt.Errorf("wrap root key with %s: %w", identity.ID, err)
 	}
 	r.rec.Wraps[identity.ID] = wrappedRootKey{Root: root, Public: identity.Public, Version: identity.Version}
 	return nil

@@ -69,7 +69,7 @@ func decodeRecord(b []byte) (keyringRecord, error) {
 	case head.Version == keyringVersion:
 		err = json.Unmarshal(b, &r)
 	default:
-		return r, fmt.Errorf("keyring of version %d, this program supports %d: %w",
+		return r, fmt.Errorf("keyring has version %d, but this program supports version %d: %w",
 			head.Version, keyringVersion, ErrOpen)
 	}
 	if err != nil {

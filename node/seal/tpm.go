@@ -110,7 +110,10 @@ func explainTPM(err error) error {
 	case errors.Is(err, tpm2.TPMRCHierarchy):
 		return fmt.Errorf("the owner hierarchy is disabled in the firmware: %w", err)
 	case errors.Is(err, tpm2.TPMRCObjectMemory), errors.Is(err, tpm2.TPMRCSessionMemory):
-		return fmt.Errorf("the TPM has no free memory: use /dev/tpmrm0, which frees what other programs left: %w", err)
+		return fmt.Errorf(
+			"the TPM has no free memory: use /dev/tpmrm0, which frees objects left by other programs: %w",
+			err,
+		)
 	}
 	return err
 }
@@ -147,7 +150,7 @@ func (k *loadedKey) ECDH(theirs *ecdh.PublicKey) ([]byte, error) {
 	}
 	x := make([]byte, coordinateBytes)
 	if len(shared.X.Buffer) > coordinateBytes {
-		return nil, errors.New("ECDH in the TPM: point of another curve")
+		return nil, errors.New("ECDH in the TPM: the result is a point on a different curve")
 	}
 	copy(x[coordinateBytes-len(shared.X.Buffer):], shared.X.Buffer)
 	clear(shared.X.Buffer)

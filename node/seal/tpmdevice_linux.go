@@ -68,14 +68,14 @@ func (d *tpmDevice) wait() error {
 	fds := []unix.PollFd{{Fd: int32(d.fd), Events: unix.POLLIN}} //nolint:gosec // file descriptors are small
 	for {
 		if err := d.ctx.Err(); err != nil {
-			return fmt.Errorf("wait for the answer: %w", err)
+			return fmt.Errorf("wait for the TPM's response: %w", err)
 		}
 		n, err := unix.Poll(fds, tpmPoll)
 		switch {
 		case n > 0:
 			return nil
 		case err != nil && !errors.Is(err, unix.EINTR):
-			return fmt.Errorf("wait for the answer: %w", err)
+			return fmt.Errorf("wait for the TPM's response: %w", err)
 		}
 	}
 }

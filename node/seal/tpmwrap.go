@@ -63,7 +63,7 @@ func publicArea(point *ecdh.PublicKey) []byte {
 func pointOf(public *tpm2.TPMTPublic) (*ecdh.PublicKey, error) {
 	unique, err := public.Unique.ECC()
 	if err != nil {
-		return nil, fmt.Errorf("not an elliptic curve: %w", err)
+		return nil, fmt.Errorf("not an elliptic curve key: %w", err)
 	}
 	if len(unique.X.Buffer) > coordinateBytes || len(unique.Y.Buffer) > coordinateBytes {
 		return nil, errors.New("not a point of P-256")

@@ -32,7 +32,7 @@ func Create(dataDir string, values Values) error {
 	unfinished := path + atomicfile.Suffix
 	// A crash may have left an unfinished file.
 	if err := os.Remove(unfinished); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("create file for term and vote: %w", err)
+		return fmt.Errorf("create the file for the Raft term and vote: %w", err)
 	}
 	err := writeValues(unfinished, values)
 	if err == nil {
@@ -46,7 +46,7 @@ func Create(dataDir string, values Values) error {
 		err = os.Rename(unfinished, path)
 	}
 	if err != nil {
-		return fmt.Errorf("create file for term and vote: %w", err)
+		return fmt.Errorf("create the file for the Raft term and vote: %w", err)
 	}
 	return atomicfile.SyncFolder(dataDir)
 }

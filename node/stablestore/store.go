@@ -59,9 +59,9 @@ func checkExists(path string) error {
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("%w: %s with term and vote is missing", raftlog.ErrDamaged, path)
+		return fmt.Errorf("%w: %s, which stores the Raft term and vote, is missing", raftlog.ErrDamaged, path)
 	case err == nil && info.Size() == 0:
-		return fmt.Errorf("%w: %s with term and vote is empty", raftlog.ErrDamaged, path)
+		return fmt.Errorf("%w: %s, which stores the Raft term and vote, is empty", raftlog.ErrDamaged, path)
 	}
 	return err
 }
@@ -163,5 +163,5 @@ func catchPanic(path string, do func() error) (err error) {
 	default:
 		err = raftlog.AsDamaged(err)
 	}
-	return fmt.Errorf("term and vote in %s: %w", path, err)
+	return fmt.Errorf("access the Raft term and vote in %s: %w", path, err)
 }

@@ -26,7 +26,11 @@ const (
 func (s *Store) SetVote(term uint64, candidate []byte) error {
 	voteStore, ok := s.copy.(interface{ SetVote(uint64, []byte) error })
 	if !ok {
-		return fmt.Errorf("store a vote: the copy, a %T, needs a method SetVote: %w", s.copy, errors.ErrUnsupported)
+		return fmt.Errorf(
+			"store a vote: the secondary store (%T) has no SetVote method: %w",
+			s.copy,
+			errors.ErrUnsupported,
+		)
 	}
 	if err := voteStore.SetVote(term, candidate); err != nil {
 		return err

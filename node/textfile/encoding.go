@@ -141,7 +141,7 @@ func (d *decoder) write(dst []byte, r rune) int {
 }
 
 func (d *decoder) refuse(rest []byte) error {
-	reason := "perhaps it is in an older code page"
+	reason := "it may use a legacy code page"
 	switch {
 	case d.unit > 1:
 		reason = fmt.Sprintf("it has a UTF-%d byte-order mark, but its content has another encoding", 8*d.unit)

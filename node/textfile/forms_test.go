@@ -73,7 +73,7 @@ func TestPEMKeepsEveryBlockOfConcatenatedFiles(t *testing.T) {
 func TestErrorsNameThePositionAndNoContent(t *testing.T) {
 	t.Parallel()
 	_, err := Document([]byte("a\r\ncaf\xe9\r\n"))
-	require.ErrorContains(t, err, "(line 2): perhaps it is in an older code page")
+	require.ErrorContains(t, err, "(line 2): it may use a legacy code page")
 	var into struct{ Keys int }
 	text := []byte("{\n \"ä\": x}")
 	require.EqualError(t, JSONError(json.Unmarshal(text, &into), text),

@@ -49,7 +49,7 @@ func checkPool(spec *jsonbody.Object) {
 	spec.RefuseEmpty("shared", notShared)
 	spec.Object("shared").RefuseEmpty("copies", notShared)
 	for _, builder := range spec.List("builders", math.MaxInt) {
-		builder.RefuseEmpty("pubkeys", "the bids of all builders would count")
+		builder.RefuseEmpty("pubkeys", "bids from any builder would be accepted")
 	}
 }
 
@@ -66,7 +66,7 @@ func checkToken(token *jsonbody.Object) {
 }
 
 func checkSeenStop(seen *jsonbody.Object) {
-	seen.RefuseEmpty("reason", "stops that you have not seen would be lifted too")
+	seen.RefuseEmpty("reason", "deposit stops that you have not reviewed would also be lifted")
 }
 
 func checkNetwork(network *jsonbody.Object) {

@@ -43,13 +43,13 @@ func transferDialog(r Request) (*Dialog, error) {
 
 func restoreDialog(r Request) (*Dialog, error) {
 	if !r.View.RestoreOpen() {
-		return nil, problem.New(problem.NotFound, "no restore waits for confirmation")
+		return nil, problem.New(problem.NotFound, "no restore is waiting for confirmation")
 	}
 	number := httpserver.Int(r.View.Meta().GetRestore().GetNumber())
 	confirmation := wire.RestoreWord{Number: number, ValidatorsStopped: true, HoldDeposits: r.View.CanHoldPayments()}
 	payments := "It also pays deposits again."
 	if confirmation.HoldDeposits {
-		payments = "It pays nothing new until you also resume deposits."
+		payments = "It makes no new deposits until you also resume deposits."
 	}
 	for pool := range r.View.Pools() {
 		if fsm.FeeRecipientReverted(pool) {
@@ -68,9 +68,9 @@ func restoreDialog(r Request) (*Dialog, error) {
 		object: "number " + strconv.FormatInt(number, 10),
 		Danger: &Danger{
 			Title: "A key that signs in two places is slashed", Name: "validators stopped", Button: "Confirm restore",
-			Text: "You confirm that this cluster's keystores are in use only in the pods that the Assignments page " +
-				"lists for them. First, permanently stop the lost cluster and all other validators that have " +
-				"keystores. Pods of shared pools can keep running.",
+			Text: "You confirm that each keystore from this cluster is in use only in the pod that the Assignments " +
+				"page lists for it. First, permanently stop the lost cluster and all other validators that " +
+				"have keystores. Pods of shared pools can keep running.",
 		},
 		run: func(url.Values) error {
 			return r.Invoke(http.MethodPost, "/v1/restore/confirm", confirmation, nil)

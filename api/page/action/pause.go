@@ -62,8 +62,13 @@ func pauseDialog(r Request) (*Dialog, error) {
 		"The validators miss their duties until you resume."
 	keys, pods := validators.PodsWithKeystores(r.View, t)
 	if keys > 0 {
-		text += fmt.Sprintf(" This cannot stop %s in keystores: stop the pods that have them, such as %s/%s (UID %s).",
-			format.Plural(keys, "key"), pods[0].Namespace, pods[0].Pod, pods[0].PodUID)
+		text += fmt.Sprintf(
+			" The pause cannot stop %s in keystores: stop the pods that have the keystores, such as %s/%s (UID %s).",
+			format.Plural(keys, "key"),
+			pods[0].Namespace,
+			pods[0].Pod,
+			pods[0].PodUID,
+		)
 	}
 	return &Dialog{
 		Title:  "Pause signing for " + targetTitle(t),

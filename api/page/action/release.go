@@ -36,8 +36,8 @@ func releaseDialog(r Request) (*Dialog, error) {
 	case a.GetRemote():
 		d.Danger = nil
 		d.Button = "Release " + keys
-		d.Text = "The cluster signs for this pod, so it stops signing at once and cannot be slashed. " +
-			"Its validators miss duties until another pod gets the keys."
+		d.Text = "This pod uses the remote signer, so signing stops at once and there is no risk of slashing. Its " +
+			"validators miss duties until another pod gets the keys."
 	case r.ReleaseIsProof || a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING:
 		d.Text += " You confirm that it is stopped permanently."
 	default:

@@ -71,7 +71,7 @@ func addHeldOrders(r Request, d *Dialog) error {
 		strings.TrimSuffix(d.Text, "."), "Reasons for the hold: " + strings.Join(restore.HoldReasons, "; "),
 	}
 	for _, order := range restore.UnpaidOrders {
-		sentences = append(sentences, "This would be paid: "+order.String())
+		sentences = append(sentences, "Resuming would pay for: "+order.String())
 	}
 	if len(restore.UnpaidOrders) == 0 {
 		sentences = append(sentences, "Nothing would be paid until a pod asks for more keys")

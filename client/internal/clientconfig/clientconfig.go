@@ -46,7 +46,7 @@ func Read(path string, kind yaml.Kind) (*File, error) {
 	f.Root = f.document.Content[0]
 	if f.Root.Kind != kind {
 		return nil, f.invalid(fmt.Errorf("line %d: expected %s", f.Root.Line, map[yaml.Kind]string{
-			yaml.SequenceNode: "a list", yaml.MappingNode: "options with their values",
+			yaml.SequenceNode: "a list", yaml.MappingNode: "a mapping of options to values",
 		}[kind]))
 	}
 	if len(f.Root.Content) == 0 {

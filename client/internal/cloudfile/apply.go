@@ -17,7 +17,7 @@ import (
 // are reached through rsync (the deployment service of the EMCO orchestrator).
 const placeholderUser = "keysteward-nobody"
 
-const removalsApplied = "removals were applied; a rejected entry keeps its former content"
+const removalsApplied = "removals were applied; rejected entries keep their previous values"
 
 // Apply sends the plan's changes to the server, and then starts p.Action, such as an update of the
 // cloud. For an instantiated cloud, a rejected change does not stop the other changes or the
@@ -200,7 +200,12 @@ func (p *Plan) Delete(ctx context.Context) (wire.LogicalCloudStatus, error) {
 		return status, err
 	}
 	if status.State == wire.CloudStateTerminateFailed {
-		return status, fmt.Errorf("it is %s: see keysteward clouds status %s %s", status.State, p.Project, p.Cloud)
+		return status, fmt.Errorf(
+			"the cloud is in state %s: see keysteward clouds status %s %s",
+			status.State,
+			p.Project,
+			p.Cloud,
+		)
 	}
 	return status, p.client.LogicalClouds(p.Project).Delete(ctx, p.Cloud)
 }

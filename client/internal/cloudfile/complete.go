@@ -132,7 +132,7 @@ func (s *spec) checkIdentity(user string) error {
 	case !slices.Contains(Users(s.LogicalCloudSpec), user):
 		return errors.New("not among spec.users: add the user, or remove the identity")
 	case !NamesOne(id):
-		return errors.New("give one of email, subject and group")
+		return errors.New("give exactly one of email, subject and group")
 	}
 	return nil
 }
@@ -163,7 +163,7 @@ func (p *permission) complete() error {
 	case p.ClusterWide && p.Namespace != "":
 		return errors.New("give either namespace or clusterWide")
 	case p.ResourceNames != nil && len(p.ResourceNames) == 0:
-		return errors.New("empty resourceNames would permit all names: remove the permission, or the field")
+		return errors.New("empty resourceNames would permit all names: remove the permission, or remove resourceNames")
 	}
 	return checkSubjects(p.Users, p.Groups)
 }
@@ -173,7 +173,8 @@ func (p *permission) complete() error {
 // name would widen it by accident.
 func checkSubjects(users, groups []string) error {
 	if (users != nil || groups != nil) && len(users)+len(groups) == 0 {
-		return errors.New("empty users and groups would mean everybody in the cloud: remove the entry, or these fields")
+		return errors.New("empty users and groups would apply the entry to everybody in the cloud: remove the " +
+			"entry, or remove both fields")
 	}
 	return nil
 }

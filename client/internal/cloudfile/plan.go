@@ -179,7 +179,7 @@ func Describe(c wire.CloudChange, kept bool) string {
 	return text
 }
 
-const howToKeep = " (not with --keep-namespace or the field keepNamespace)"
+const howToKeep = " (to keep the namespace, use --keep-namespace or the field keepNamespace)"
 
 func (p *Plan) compareCloud() {
 	wanted := p.wanted.object()

@@ -143,7 +143,7 @@ func (d *decoder) raw(node *yaml.Node, to *json.RawMessage, field string) error 
 	}
 	*to, err = json.Marshal(object)
 	if err != nil || node.Kind != yaml.MappingNode {
-		return fmt.Errorf("line %d: %s: expected objects that JSON can express", node.Line, field)
+		return fmt.Errorf("line %d: %s: expected objects that can be converted to JSON", node.Line, field)
 	}
 	return nil
 }

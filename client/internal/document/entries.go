@@ -100,7 +100,7 @@ func (d *decoder) plain(node *yaml.Node, depth int) (any, error) {
 	}
 	var value any
 	if node.Decode(&value) != nil {
-		return nil, fmt.Errorf("line %d: expected a value that JSON can express", node.Line)
+		return nil, fmt.Errorf("line %d: expected a value that can be converted to JSON", node.Line)
 	}
 	return value, nil
 }

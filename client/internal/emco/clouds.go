@@ -25,9 +25,9 @@ func (im *importer) cloud(ctx context.Context, project string, from wire.Logical
 	case existing.Status.Generation != 0:
 		// Add nothing to a cloud that Keysteward has already instantiated. The import could
 		// otherwise restore a permission that an operator has removed since.
-		in.closedReason = "the cloud was instantiated here"
+		in.closedReason = "the cloud was already instantiated in Keysteward"
 	case spec.Level != "" && differs:
-		in.closedReason = "the cloud has a different namespace or user here"
+		in.closedReason = "the cloud has a different namespace or user in Keysteward"
 	default:
 		e.Notes = slices.Concat(e.Notes, notes, im.stateNotes(ctx, project, address, wanted))
 	}
@@ -68,7 +68,7 @@ func convertCloud(from wire.LogicalCloud) (cloud wire.LogicalCloud, notes []stri
 	cloud.Spec.Labels = from.Spec.Labels
 	cloud.Spec.User = wire.CloudUser{UserName: cmp.Or(from.Spec.User.UserName, from.Metadata.Name), Type: "certificate"}
 	if from.Spec.User.UserName == "" {
-		notes = append(notes, "it has no user in EMCO; here its user is "+cloud.Spec.User.UserName)
+		notes = append(notes, "the cloud has no user in EMCO; in Keysteward its user is "+cloud.Spec.User.UserName)
 	}
 	return cloud, notes
 }
@@ -99,8 +99,12 @@ func (im *importer) stateNotes(ctx context.Context, project, address string, clo
 	case "", wire.CloudStateCreated, wire.CloudStateTerminated:
 		return []string{"not instantiated in EMCO"}
 	case wire.CloudStateTerminating, wire.CloudStateTerminateFailed:
-		return []string{fmt.Sprintf("%s in EMCO: do not instantiate it here while rsync may still delete its namespace",
-			status.State)}
+		return []string{
+			fmt.Sprintf(
+				"%s in EMCO: do not instantiate the cloud in Keysteward while rsync may still delete its namespace",
+				status.State,
+			),
+		}
 	default:
 	}
 	notes := []string{fmt.Sprintf("%s in EMCO; next: keysteward clouds instantiate %s %s --wait",

@@ -80,7 +80,7 @@ func (im *importer) cluster(ctx context.Context, provider string, viaRsync bool,
 
 func (im *importer) kubeconfig(ctx context.Context, address string, k cluster) ([]byte, error) {
 	if kind := k.Spec.GitOps.Type; kind != "" {
-		return nil, fmt.Errorf("EMCO reaches it through GitOps (%.32q) and has no kubeconfig", kind)
+		return nil, fmt.Errorf("EMCO manages this cluster through GitOps (%.32q) and has no kubeconfig for it", kind)
 	}
 	return im.get(ctx, address, "application/octet-stream")
 }
@@ -95,7 +95,7 @@ func compareCluster(e *Entry, k cluster, server string, existing wire.Kubernetes
 	case server == "":
 		e.Notes = append(e.Notes, "EMCO reported no API server to compare with "+existing.Status.Server)
 	case server != existing.Status.Server && !isUserEndpoint:
-		e.end(Failed, fmt.Sprintf("its API server is %s in EMCO, but %s here: if it is the same cluster, "+
-			"add its references with keysteward clouds references add", server, existing.Status.Server))
+		e.end(Failed, fmt.Sprintf("its API server is %s in EMCO, but %s in Keysteward: if both are the same "+
+			"cluster, add its references with keysteward clouds references add", server, existing.Status.Server))
 	}
 }

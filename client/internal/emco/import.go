@@ -156,7 +156,7 @@ func (e *Entry) compare(inEMCO, here any) *Entry {
 	for _, line := range document.Differences(inEMCO, here) {
 		if strings.HasPrefix(line, "kv: ") {
 			// The values are not shown, because users keep passwords in key-values.
-			line = "kv: the pairs differ"
+			line = "kv: the key-value pairs differ"
 		}
 		e.end(Differs, line)
 	}

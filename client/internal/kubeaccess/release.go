@@ -77,7 +77,7 @@ func (r *Release) get(ctx context.Context, group, resource, name string, into an
 func (r *Release) Servers(ctx context.Context) (servers []string, err error) {
 	var set apps.StatefulSet
 	err = r.get(ctx, "/apis/apps/v1", "statefulsets", r.location.Release, &set,
-		"give the StatefulSet's name as --release, and its --namespace")
+		"give the StatefulSet's name as --release and its namespace as --namespace")
 	if err != nil {
 		return nil, err
 	}

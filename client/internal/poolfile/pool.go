@@ -173,8 +173,9 @@ func (p *Pool) setBuilders(written []builder, line int) {
 	if len(withoutCap) == 0 {
 		return
 	}
-	p.Cautions = append(p.Cautions, fmt.Sprintf("line %d: %s is missing for %s, so promised payments count as 0, and "+
-		"a relay that promises its whole bid never wins. To trust promises, write an amount or unlimited (Lodestar "+
-		"first needs --allowDangerousTrustedPayments). To count only payments that the chain enforces, write 0",
+	p.Cautions = append(p.Cautions, fmt.Sprintf("line %d: %s is missing for %s, so promised payments count as 0. A "+
+		"relay whose whole bid is a promised payment then never wins. To trust promised payments, set an "+
+		"amount or unlimited (Lodestar first needs --allowDangerousTrustedPayments). To count only payments "+
+		"that the chain enforces, set 0",
 		line, fieldCap, strings.Join(withoutCap, ", ")))
 }

@@ -55,7 +55,12 @@ func command() *cobra.Command {
 	f.StringVar(&o.version, "version", "unknown", "version for the image's labels")
 	f.StringVar(&o.revision, "revision", "", "commit for the image's labels")
 	f.Int64Var(&o.created, "created", 0, "modification time of all files, in seconds since 1970")
-	f.StringVar(&o.certificates, "certificates", "", "certificate authorities (PEM) in place of Mozilla's")
+	f.StringVar(
+		&o.certificates,
+		"certificates",
+		"",
+		"PEM file with certificate authorities to use instead of Mozilla's",
+	)
 	f.StringVar(&o.files, "files", "", "folder whose content is added at the root of the image")
 	return cmd
 }

@@ -44,7 +44,7 @@ func (c CACopy) Update(ctx context.Context, secrets Client, configMaps ConfigMap
 	}
 	if secret == nil {
 		return fmt.Errorf(
-			"%w: %s is needed to copy its CA to ConfigMap %s: create the Secret, or wait for cert-manager",
+			"%w: cannot copy the CA of %s to ConfigMap %s: create the Secret, or wait for cert-manager",
 			ErrMissing, c.Secret, c.ConfigMap)
 	}
 	authorities := onlyCertificates(secret.Data[caField])

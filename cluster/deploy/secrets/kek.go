@@ -39,9 +39,9 @@ func (s *secretStore) ensureKEK(ctx context.Context, p Plan) error {
 	case secret != nil:
 		s.print("kept %s", p.KEK)
 	case record != nil && len(record.Data[kekIDKey]) > 0:
-		return fmt.Errorf("%w: Secret %s contained key %s, and another key cannot decrypt the cluster's data. "+
-			"Restore the Secret from your copy. "+
-			"Only if the cluster has no data yet, delete Secret %s to create a new key",
+		return fmt.Errorf("%w: Secret %s contained key %s, and no other key can decrypt the cluster's data. "+
+			"Restore the Secret from your copy. Only if the cluster has no data yet, delete Secret %s to "+
+			"create a new key",
 			ErrKEKLost, p.KEK, record.Data[kekIDKey], p.initSecretName())
 	default:
 		secret, err = s.createKEK(ctx, p.KEK)

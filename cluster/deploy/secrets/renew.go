@@ -119,7 +119,12 @@ func (r renewer) issuerOf(ctx context.Context, leaf *x509.Certificate, c certifi
 		return nil, err
 	}
 	if secret == nil {
-		return nil, fmt.Errorf("%w: %s, the CA of %s: restore it from your copy", ErrMissing, c.caSecret, c.secret)
+		return nil, fmt.Errorf(
+			"%w: %s, which contains the CA of %s: restore it from your copy",
+			ErrMissing,
+			c.caSecret,
+			c.secret,
+		)
 	}
 	authority, err := authorityOf(secret)
 	if err != nil {

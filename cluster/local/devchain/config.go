@@ -89,7 +89,11 @@ func (c Config) withDefaults() (Config, error) {
 		return c, errors.New("development chain: no account to fund")
 	}
 	if c.FundedETH > defaultBalanceETH {
-		return c, fmt.Errorf("development chain: %d ETH, expected at most %d", c.FundedETH, uint64(defaultBalanceETH))
+		return c, fmt.Errorf(
+			"development chain: a balance of %d ETH exceeds the maximum of %d",
+			c.FundedETH,
+			uint64(defaultBalanceETH),
+		)
 	}
 	if name, public := publicChains[c.ChainID]; public {
 		return c, fmt.Errorf("development chain: chain ID %d belongs to the public network %s", c.ChainID, name)

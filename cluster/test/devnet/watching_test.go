@@ -64,7 +64,7 @@ func TestWatchingFindsKeysThatRunElsewhere(t *testing.T) {
 		return strings.Contains(status, "default/remote misses duties")
 	})
 	w.logf(t, "%s%s", status, w.keysteward(t, "keys", "show", p.keys[0]))
-	assert.Contains(t, strings.Join(strings.Fields(status), " "), "The remote signer was not asked.")
+	assert.Contains(t, strings.Join(strings.Fields(status), " "), "The remote signer received no signing requests.")
 	assert.Equal(t, 1, strings.Count(w.keysteward(t, "pause", "--list"), "\n"), "only the returned key is paused")
 
 	var ofPod []uint64

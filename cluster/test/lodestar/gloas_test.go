@@ -31,10 +31,10 @@ const (
 
 // These are parts of the texts of the item fork-unprepared.
 const (
-	nodeLacksFork   = "Beacon nodes that lack the fork"
+	nodeLacksFork   = "Beacon nodes that would leave the chain"
 	clientLacksFork = "does not serve builder_config"
 	noBuilders      = "Pools that register with relays"
-	otherGasLimit   = "Pools whose gasLimit overrides the network's 200000000"
+	otherGasLimit   = "Pools whose gasLimit overrides the network's gas limit of 200000000"
 )
 
 // forkTransition is a cluster on its way to Gloas.

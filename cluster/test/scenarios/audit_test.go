@@ -70,7 +70,8 @@ func requireMissingRecordsAreReported(t *testing.T, l *launcherProcess, name str
 	require.NoError(t, os.WriteFile(cut, []byte(strings.Join(lines[:3], "")), 0o600))
 	require.Eventually(t, func() bool { // once the fourth record is old enough
 		out, err := l.keysteward("audit", "verify", "--file", cut)
-		return err != nil && strings.Contains(out, "3 records of files verified, from 1 to 3; the cluster's newest is ")
+		return err != nil &&
+			strings.Contains(out, "3 records verified in the files, from 1 to 3; the cluster's newest is ")
 	}, patience, 200*time.Millisecond)
 	require.NoError(t, os.WriteFile(cut, []byte(strings.Join(lines[3:], "")), 0o600))
 	out, err := l.keysteward("audit", "verify", "--file", cut)

@@ -282,12 +282,12 @@ func manipulationCases(
 			manipulation{answer: func(a *wire.Allocation, _ wire.Allocation) { a.Fence++ }},
 			newer,
 			client.ErrAnswer,
-			"the secrets have fence",
+			"the secrets have fencing token",
 		},
 		"X25519 where ML-KEM was asked": {
 			manipulation{request: func(r *wire.AllocationRequest) { r.Recipient = weak }},
 			own, wire.ErrSealed,
-			"message for KEM 32, key for KEM 25722",
+			"the message uses KEM 32, but the key uses KEM 25722",
 		},
 		"X25519 that says it is ML-KEM": {manipulation{
 			request: func(r *wire.AllocationRequest) { r.Recipient = weak },

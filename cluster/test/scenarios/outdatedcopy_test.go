@@ -60,7 +60,7 @@ func TestOutdatedCopyStaysMarkedAfterAKill(t *testing.T) {
 		out, err := run(slices.Concat([]string{"cluster", "recover", flag}, folder)...)
 		require.NoError(t, err, out)
 		require.Contains(t, out, "outdated copy")
-		require.Equal(t, flag == "--yes", strings.Contains(out, "never starts again: both would sign"), out)
+		require.Equal(t, flag == "--yes", strings.Contains(out, "never starts again. Otherwise both would sign"), out)
 	}
 	l.startNode(t, copied)
 	require.Equal(t, before.ClusterID, l.awaitVoters(t, 1).ClusterID)

@@ -126,7 +126,7 @@ func (p *signingPod) requireShares() {
 		require.Contains(t, second.refused(node, moved, chain.Attestation(slot, 1), http.StatusPreconditionFailed),
 			"two different messages")
 		require.Contains(t, second.refused(node, stays, chain.Attestation(slot, 0), http.StatusPreconditionFailed),
-			"share of other pods")
+			"assigned to other pods")
 		p.refused(node, moved, chain.Attestation(slot, 0), http.StatusPreconditionFailed)
 		second.refused(node, p.keys[0], chain.Attestation(slot, 0), http.StatusNotFound)
 	}

@@ -186,7 +186,7 @@ func TestUnavailableKeyEncryptionKeys(t *testing.T) {
 	d.restart(0)
 	d.tpm.kill()
 	d.restart(1)
-	d.requireSealedFor(0, "does not open the keyring")
+	d.requireSealedFor(0, "cannot decrypt the keyring")
 	d.requireSealedFor(1, d.tpm.socket())
 	require.Eventually(t, func() bool { leader, _ := d.leader(); return leader == 2 }, patience, 20*time.Millisecond,
 		"a sealed node still leads")

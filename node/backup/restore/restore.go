@@ -212,7 +212,8 @@ func (f *File) Check(view *fsm.View, opts Options) error {
 	m := f.Manifest
 	switch {
 	case m.SnapshotFormat > fsm.SnapshotFormat, m.FeatureLevel > fsm.FeatureLevel:
-		return fmt.Errorf("%w: snapshot format %d and feature level %d, this program supports %d and %d",
+		return fmt.Errorf("%w: it has snapshot format %d and feature level %d, but this version supports at most "+
+			"format %d and level %d",
 			ErrNewerState, m.SnapshotFormat, m.FeatureLevel, fsm.SnapshotFormat, fsm.FeatureLevel)
 	case f.Trailer.Bytes > fsm.MaxStaged:
 		return fmt.Errorf("%w: %d bytes, expected at most %d", ErrTooLarge, f.Trailer.Bytes, int64(fsm.MaxStaged))
@@ -225,7 +226,7 @@ func (f *File) Check(view *fsm.View, opts Options) error {
 		return fmt.Errorf("%w: the backup is from cluster %s, but this is cluster %s, which has %s",
 			ErrOtherCluster, m.ClusterID, ownClusterID, contentText(view))
 	case m.ClusterID == ownClusterID && !opts.Force:
-		return fmt.Errorf("%w: the backup has index %d, but the cluster has index %d and %s",
+		return fmt.Errorf("%w: the backup has Raft index %d, but the cluster is at index %d and has %s",
 			ErrOlder, m.Index, view.Meta().GetAppliedIndex(), contentText(view))
 	}
 	return nil

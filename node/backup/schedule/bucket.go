@@ -135,7 +135,7 @@ func (r roleCredentials) RetrieveWithCredContext(cc *credentials.CredContext) (c
 	v, err := r.IAM.RetrieveWithCredContext(cc)
 	if err == nil && (v.AccessKeyID == "" || v.SecretAccessKey == "") {
 		r.SetExpiration(time.Time{}, 0)
-		err = errors.New("the answer has no access key")
+		err = errors.New("the response contains no access key")
 	}
 	if err == nil {
 		return v, nil

@@ -48,7 +48,7 @@ func (e *Exits) AgreedChain(ctx context.Context) (Justified, error) {
 	for _, n := range all {
 		if n.silent {
 			return Justified{}, fmt.Errorf(
-				"%s does not answer, and may have another chain: repair it, or remove it from --beacon-api: %w",
+				"%s is not responding and may be on a different chain: repair it, or remove it from --beacon-api: %w",
 				n.node.Host, n.err)
 		}
 		if n.Epoch > best.Epoch || (n.err == nil && n.Epoch < best.Epoch) {

@@ -22,20 +22,20 @@ func newMetrics(registry prometheus.Registerer) (*metrics, error) {
 	m := &metrics{
 		up: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Namespace: "keysteward", Name: "beacon_node_up",
-			Help: "1 if the last sweep checked every validator.",
+			Help: "1 if the last status check covered every validator.",
 		}, nil),
 		problem: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Namespace: "keysteward", Name: "beacon_node_trouble",
-			Help: "1 if the last sweep did not check every validator, by code: " +
-				"foreign, syncing, optimistic, not-final, refused, cluster, unreachable.",
+			Help: "1 if the last status check did not cover every validator, by code: foreign, syncing, " +
+				"optimistic, not-final, refused, cluster, unreachable.",
 		}, []string{"code"}),
 		validators: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Namespace: "keysteward", Name: "validators",
-			Help: "Validators of the cluster's keys by beacon chain status in the last sweep.",
+			Help: "Validators of the cluster's keys, by beacon chain status at the last status check.",
 		}, []string{"status"}),
 		scans: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Namespace: "keysteward", Name: "beacon_sweep_duration_seconds",
-			Help: "Duration of the sweeps over all validators.", Buckets: prometheus.ExponentialBuckets(0.01, 4, 9),
+			Help: "Time to check the status of all validators.", Buckets: prometheus.ExponentialBuckets(0.01, 4, 9),
 		}, []string{"result"}),
 		statusCounts: make(map[string]int),
 	}

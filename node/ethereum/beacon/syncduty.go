@@ -89,7 +89,8 @@ func (c *Controller) hasSyncDuty(ctx context.Context, v beaconapi.Validator) boo
 			members, err = c.client.SyncCommittee(ctx, epoch, d.perEpoch)
 			if err != nil {
 				c.logInvalid(
-					"cannot read sync committee: keys of exited validators are kept until its period ends", err)
+					"cannot read sync committee: keys of exited validators are kept until the sync committee "+
+						"period ends", err)
 				members = nil
 			}
 			d.committees[epoch] = members

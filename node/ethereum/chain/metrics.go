@@ -21,7 +21,8 @@ func NewMetrics() Metrics {
 	return Metrics{
 		Up: byLabel("execution_client_up", "1 if the execution client responds and is on the configured chain."),
 		Usable: byLabel("execution_client_well",
-			"1 if the client is usable, 0 if skipped; only with several clients.", "client"),
+			"1 if the execution client is usable, 0 if it is skipped. Reported only if several clients are "+
+				"configured.", "client"),
 		Used: byLabel("execution_client_used", "1 for the execution client in use.", "client"),
 	}
 }

@@ -16,9 +16,10 @@ type sentence struct {
 const (
 	noMoreStake = "no more stake can be added to it, so choose a key that is in use"
 	keepsStake  = "retiring the key does not exit the validator, " +
-		"which loses stake while it is active and nothing signs for it"
-	replacesKeys = "lower the pod's --keys afterwards, or its next request gets other keys, which can cost new deposits"
-	pauseOfCopy  = "a pause cannot stop exported keys, " +
+		"and an active validator loses stake while it is not signing"
+	replacesKeys = "lower the pod's --keys afterwards; otherwise the pod gets replacement keys at its next " +
+		"request, which can cost new deposits"
+	pauseOfCopy = "a pause cannot stop exported keys, " +
 		"so do not start a validator client until the cause of the pause is resolved"
 )
 
@@ -67,7 +68,7 @@ var sentences = [conditionCount]sentence{
 		advice: "nothing can stop that exit, and it withdraws the whole stake",
 	},
 	incoming: {
-		code: "incoming-stake", text: "up to {ETH} ETH are incoming from pending top-ups, deposits or consolidations",
+		code: "incoming-stake", text: "up to {ETH} ETH will arrive from pending top-ups, deposits or consolidations",
 		advice: "the exit withdraws that stake too",
 		adviceFor: map[Operation]string{
 			Source: "stake that arrives too late is withdrawn instead of moving to the target, " +
@@ -89,9 +90,11 @@ var sentences = [conditionCount]sentence{
 		adviceFor: map[Operation]string{Retire: "its deposit data stays valid, so tell the payer not to use it"},
 	},
 	depositing: {
-		code: "depositing", text: "the key's deposit is not final",
-		adviceFor: map[Operation]string{Retire: "a deposit that is already signed is still paid, " +
-			"and no pod gets the key"},
+		code: "depositing",
+		text: "the key's deposit is not final",
+		adviceFor: map[Operation]string{
+			Retire: "if the deposit is already signed, it will still be paid, but no pod will get the key",
+		},
 	},
 	imported: {
 		code: Imported, text: "the key was imported",
@@ -107,11 +110,12 @@ var sentences = [conditionCount]sentence{
 	quarantined: {
 		code: "quarantined", text: "the key is quarantined and may still be in use", advice: "do not run it elsewhere",
 		adviceFor: map[Operation]string{
-			Export: "the export is refused unless its last user is known to have stopped, and the wait has ended",
+			Export: "the export is refused until the key's last user is known to have stopped and the waiting " +
+				"period has ended",
 		},
 	},
 	runsElsewhere: {
-		code: "runs-elsewhere", text: "the cluster does not use the key, because it signs elsewhere",
+		code: "runs-elsewhere", text: "the cluster does not use the key, because the key is signing elsewhere",
 		advice: "stop the other validator client first, because the slashing penalty grows with the balance",
 		adviceFor: map[Operation]string{
 			Export: pauseOfCopy,
@@ -155,27 +159,27 @@ var sentences = [conditionCount]sentence{
 			"or stop the pod permanently if it has none left",
 	},
 	leavesPause: {
-		code: "leaves-pause", text: "the pause of {} no longer covers the key",
-		advice: "if it must not sign, run keysteward pause with its public key",
+		code: "leaves-pause", text: "the pause of {} no longer applies to the key after the move",
+		advice: "if the key must not sign, run keysteward pause with its public key",
 	},
-	entersPause: {code: "enters-pause", text: "the pause of {} covers the key after the move"},
+	entersPause: {code: "enters-pause", text: "the pause of {} applies to the key after the move"},
 	derived: {
 		code: "derived", text: "the key is derived from the seed",
 		advice: "only an imported key has a secret of its own to erase",
 	},
 	onlyCopy: {
-		code: "only-copy", text: "the key has not been exported, and has not been both retired and fully withdrawn",
+		code: "only-copy", text: "the key has not been exported, and it is either not retired or not fully withdrawn",
 		advice: "the cluster may have the only copy of its secret, so export the key, " +
 			"or exit the validator and wait for the withdrawal",
 	},
 	onlyCopyRetired: {
-		code: "only-copy-retired", text: "the key is retired without an export, and its stake is not withdrawn",
-		advice: "the cluster may have the only copy of its secret, so erase it after the withdrawal, " +
-			"but do not exit a validator that its owner still runs",
+		code: "only-copy-retired", text: "the key is retired but was not exported, and its stake is not withdrawn",
+		advice: "the cluster may have the only copy of the key's secret, so erase the secret only after the " +
+			"withdrawal; do not exit a validator that its owner still runs",
 	},
 	copyUnconfirmed: {
 		code: "copy-unconfirmed", text: "the key counts as exported, but its stake is not withdrawn",
-		advice: "unless the keystore of its latest export can be opened, nobody can sign for that stake again",
+		advice: "if the keystore from the key's latest export cannot be opened, nobody can sign for that stake again",
 	},
 	exitAwaited: {
 		code: "exit-awaited", text: "the validator's exit is pending, and the cluster may have to send it again",

@@ -49,7 +49,7 @@ func TestStakeChangesWarnOfWhatTheChainDoesNotShow(t *testing.T) {
 	left := Recorded(view, &fsmpb.Key{State: fsmpb.KeyState_KEY_STATE_RETIRED, RetiredReason: fsm.RetiredExported})
 	left.IncomingGwei = 1
 	for _, op := range []Operation{Exit, ExitRequest, Source} {
-		require.Regexp(t, "exported.*incoming", strings.Join(Warnings(op, left), " "))
+		require.Regexp(t, "exported.*will arrive", strings.Join(Warnings(op, left), " "))
 		require.Empty(t, Refusal(op, left))
 	}
 	leaked := Recorded(view, &fsmpb.Key{Proof: &fsmpb.Proof{Check: fsmpb.Proof_CHECK_CONTRADICTED}})
@@ -61,7 +61,7 @@ func TestStakeChangesWarnOfWhatTheChainDoesNotShow(t *testing.T) {
 func TestExportNamesAQuarantine(t *testing.T) {
 	t.Parallel()
 	key := Recorded(fsm.New().View(), &fsmpb.Key{State: fsmpb.KeyState_KEY_STATE_RESTING})
-	require.Regexp(t, "quarantined.*refused unless", strings.Join(Warnings(Export, key), " "))
+	require.Regexp(t, "quarantined.*refused until", strings.Join(Warnings(Export, key), " "))
 }
 
 // A range of the seed with a wrong end names the validators of another team.

@@ -86,10 +86,10 @@ func (it *depositIteration) checkNonces() *waiting.Reason {
 		return it.foreignNonceReason(account)
 	}
 	if it.chain.pending > next {
-		return waiting.For(waiting.ForeignTransaction, "another program uses funding account %s: "+
-			"it has a pending transaction with nonce %d, the next deposit has nonce %d: "+
-			"when that transaction is included, run keysteward deposits resume, "+
-			"or set an account that only Keysteward uses (--funding-keystore)",
+		return waiting.For(waiting.ForeignTransaction, "another program uses funding account %s: it has a pending "+
+			"transaction with nonce %d, and the next deposit has nonce %d. When that transaction is "+
+			"included, run keysteward deposits resume, or set an account that only Keysteward uses "+
+			"(--funding-keystore)",
 			address, it.chain.pending-1, next)
 	}
 	// Detect a chain that was reset. The cluster has signed transactions for the nonces from

@@ -46,7 +46,7 @@ func (it *depositIteration) checkLaterForks(ctx context.Context) *waiting.Reason
 	if it.laterFork.name == "" {
 		return nil
 	}
-	return waiting.For(waiting.BLSCredentials, "the fork %s is scheduled, "+
-		"and can burn a deposit with BLS withdrawal credentials (0x00): "+
-		"replace --bls-withdrawal by --withdrawal-address on all servers", it.laterFork.name)
+	return waiting.For(waiting.BLSCredentials, "the fork %s is scheduled, and can burn a deposit with BLS "+
+		"withdrawal credentials (0x00): "+
+		"replace --bls-withdrawal with --withdrawal-address on all servers", it.laterFork.name)
 }

@@ -91,15 +91,16 @@ func (it *depositIteration) checkPoolSettings(view *fsm.View, k *fsmpb.Key, depo
 	switch {
 	case t == nil:
 	case view.DisputesOwner(k, t.GetCredentials()):
-		return waiting.For(waiting.OwnerNotAllowed, "a restore disputes the withdrawal address of pool %s: "+
-			"see keysteward restore status, and apply the pool", view.PoolOf(k))
+		return waiting.For(waiting.OwnerNotAllowed, "the withdrawal address of pool %s is disputed after a "+
+			"restore: see keysteward restore status, and apply the pool", view.PoolOf(k))
 	case !it.StakePlanner().Allows(validator.Credentials(t.GetCredentials())):
 		return waiting.For(waiting.OwnerNotAllowed, "keys of pool %s have the withdrawal address %s: "+
 			"add it to the servers' --allowed-withdrawal-addresses",
 			view.PoolOf(k), common.BytesToAddress(t.GetCredentials()))
 	case it.cfg.MaxPerDay > 0 && depositCount > it.cfg.MaxPerDay:
 		return waiting.For(waiting.DailyLimit,
-			"a deposit of pool %s counts as %d of --amount-gwei: raise --max-deposits-per-day %d",
+			"one deposit of pool %s counts as %d deposits of --amount-gwei, which exceeds the daily limit: raise "+
+				"--max-deposits-per-day (now %d)",
 			view.PoolOf(k), depositCount, it.cfg.MaxPerDay)
 	}
 	return nil
@@ -148,7 +149,8 @@ func (it *depositIteration) checkKey(ctx context.Context, d *fsmpb.Deposit) (*wa
 		}
 		if !reorged {
 			return waiting.For(waiting.ForeignDeposit, "third-party deposit for 0x%x in transaction %s, block %d: "+
-				"a second deposit would only add to its balance; when it is final, another key replaces this one",
+				"a second deposit would only add to the validator's balance. The key is replaced when the "+
+				"third-party deposit is final",
 				d.GetPubkey(), at.TxHash, at.BlockNumber), nil
 		}
 	}
@@ -162,14 +164,14 @@ func (it *depositIteration) checkBeaconState(ctx context.Context, pubkey []byte)
 		return nil, err
 	case exists:
 		return waiting.For(waiting.ForeignDeposit,
-			"the beacon state has a deposit for 0x%x: another key replaces this one", pubkey), nil
+			"the beacon state has a deposit for 0x%x: this key will be replaced with another key", pubkey), nil
 	}
 	if exists, err := it.index.HasUnlistedValidator(ctx, validator.PublicKey(pubkey)); err != nil || !exists {
 		return nil, err
 	}
-	return waiting.For(waiting.ForeignDeposit, "0x%x has a validator, but no DepositEvent, "+
-		"and was not active at genesis: if execution client %s has synced, run "+
-		"keysteward keys retire for this key, and another replaces it", pubkey, it.client.URL), nil
+	return waiting.For(waiting.ForeignDeposit, "key 0x%x has a validator, but no DepositEvent, and was not active "+
+		"at genesis: if execution client %s has synced, run keysteward keys retire for this key to have it "+
+		"replaced", pubkey, it.client.URL), nil
 }
 
 // timesLost returns how often the deposit was lost. It counts nonces, because a transaction and its

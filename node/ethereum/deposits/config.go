@@ -214,7 +214,7 @@ func (c Config) checkCounts() error {
 	case c.UnusedBefore && c.StartBlock == 0:
 		return fmt.Errorf("%w: UnusedBefore requires a start block above 0", ErrConfig)
 	case c.MaxPerDay < 0 || c.MaxPerDay > math.MaxInt32:
-		return fmt.Errorf("%w: limit of %d deposits per day", ErrConfig, c.MaxPerDay)
+		return fmt.Errorf("%w: invalid limit of %d deposits per day", ErrConfig, c.MaxPerDay)
 	}
 	return nil
 }

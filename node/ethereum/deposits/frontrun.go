@@ -92,7 +92,7 @@ func (it *depositIteration) depositsOf(ctx context.Context, at depositindex.Plac
 	}
 	if len(logs) == 0 {
 		return nil, waiting.For(waiting.EventsIncomplete,
-			"execution client %s lacks the events of block %d: use one that keeps them",
+			"execution client %s lacks the events of block %d: use a client that keeps old events",
 			it.client.URL, at.BlockNumber)
 	}
 	it.blocks[at.BlockHash] = logs

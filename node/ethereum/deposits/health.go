@@ -43,15 +43,14 @@ func (it *depositIteration) checkHealth() *waiting.Reason {
 		// A stalled execution client may not have seen recent deposits, so a key could be paid for
 		// twice.
 		return waiting.For(waiting.ChainStalled,
-			"execution client %s has had no block after %d for %v: "+
-				"check its beacon node, its peers and this node's clock",
+			"execution client %s has been at block %d for %v: check its beacon node, its peers and this node's clock",
 			it.client.URL, uint64(it.chain.Head.Number), it.chain.headAge.Round(time.Second))
 	}
 	if to, delegated := types.ParseDelegation(it.chain.code); delegated {
-		return waiting.For(waiting.AccountDelegated, "funding account %s has delegated "+
-			"its code to %s (EIP-7702): that code can spend its ETH and use its nonces, "+
-			"and clients accept only one pending transaction: "+
-			"set an account that only Keysteward uses, or remove the delegation",
+		return waiting.For(waiting.AccountDelegated, "funding account %s has delegated its code to %s (EIP-7702). "+
+			"That code can spend the account's ETH and use its nonces, and execution clients accept only one "+
+			"pending transaction from such an account. Set an account that only Keysteward uses, or remove "+
+			"the delegation",
 			it.cfg.Funding.Address(), to)
 	}
 	return nil

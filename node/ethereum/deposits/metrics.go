@@ -33,15 +33,16 @@ func newMetrics(registry prometheus.Registerer) (*metrics, error) {
 		balance: byLabel("deposit_account_balance_wei", "Balance of the funding account in wei, rounded.", "account"),
 		gas:     byLabel("deposit_gas_price_wei", "Gas price in wei: base fee and tip."),
 		costs: byLabel("deposit_cost_wei",
-			"Cost of deposits in wei: in-flight, waiting, or missing (the amount by which both exceed the balance).",
+			"Cost in wei of in-flight and of waiting deposits; 'missing' is the amount by which their sum exceeds "+
+				"the balance.",
 			"account", "of"),
 		thirdParty: byLabel("deposit_keys_paid_by_others",
-			"Keys of this cluster with third-party deposits; "+
-				"the label signature is valid if the deposit was signed with the key.",
+			"Keys of this cluster with third-party deposits. The label 'signature' is 'valid' if the deposit was "+
+				"signed with the key.",
 			"signature"),
 		headAge: byLabel("execution_head_age_seconds",
 			"Age of the newest block; on a custom network, how long transactions have waited for a block."),
-		syncing: byLabel("execution_client_syncing", "1 if no execution client is usable and one is syncing."),
+		syncing: byLabel("execution_client_syncing", "1 if no execution client is usable and at least one is syncing."),
 		iterations: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Namespace: "keysteward", Name: "deposit_pass_duration_seconds",
 			Help: "Duration of the deposit controller's passes.", Buckets: prometheus.ExponentialBuckets(0.002, 4, 8),

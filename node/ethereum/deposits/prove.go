@@ -131,9 +131,9 @@ func (it *depositIteration) checkOtherClients(ctx context.Context, c claim) *wai
 	if other == "" {
 		return nil
 	}
-	return waiting.For(waiting.ClientsDisagree, "execution clients disagree "+
-		"on the deposit for 0x%[2]x: lost according to %[1]s, included according to %[3]s: "+
-		"remove the wrong one from --execution-rpc; until then the deposit is not treated as lost",
+	return waiting.For(waiting.ClientsDisagree, "execution clients disagree on the deposit for 0x%[2]x: lost "+
+		"according to %[1]s, included according to %[3]s. Remove the incorrect client from --execution-rpc. "+
+		"Until then, the deposit is not treated as lost",
 		it.client.URL, c.deposit.GetPubkey(), other)
 }
 
@@ -179,9 +179,8 @@ func (it *depositIteration) isProven(ctx context.Context, c claim, e evidence) (
 	}
 	if anchor == 0 && it.cfg.StartBlock > first.GetFinalBlock()+1 {
 		return false, waiting.For(waiting.EventsIncomplete,
-			"--deposit-start-block %d is too late: "+
-				"the deposit for 0x%x was signed after block %d "+
-				"and may be included before the start block: set it to %[3]d or earlier",
+			"--deposit-start-block %d is too late: the deposit for 0x%x was signed after block %d and may have "+
+				"been included before the start block. Set the start block to %[3]d or earlier",
 			it.cfg.StartBlock, c.deposit.GetPubkey(), first.GetFinalBlock()), nil
 	}
 	return it.neverIncluded(ctx, c.deposit)

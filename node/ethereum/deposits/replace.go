@@ -38,7 +38,8 @@ func (it *depositIteration) replaceStuck(ctx context.Context) error {
 		need.Mul(need, new(big.Int).SetUint64(gasLimitOf(d)))
 		if need.Add(need, reserved).Cmp(it.chain.balance) > 0 {
 			it.addReason(waiting.For(waiting.InsufficientFunds,
-				"funding account %s has %s ETH: with higher fees for %s, the deposits in flight need %s ETH: add ETH",
+				"funding account %s has %s ETH, but raising the fees for %s would bring the cost of the deposits "+
+					"in flight to %s ETH: add ETH",
 				it.cfg.Funding.Address(), format.ETH(it.chain.balance), describeTransaction(d), format.ETH(need)))
 			continue
 		}
@@ -96,9 +97,9 @@ func (it *depositIteration) replacementFees(d transaction) (fees, *waiting.Reaso
 			describeTransaction(d), last.GetNonce(), fsm.MaxAttempts-1)
 	}
 	if capWei.Cmp(requiredCap) < 0 || tip.Cmp(requiredTip) < 0 {
-		return fees{}, waiting.For(waiting.FeeCapReached, "%s (nonce %d) is pending "+
-			"since block %d with a fee of %s gwei per gas: "+
-			"a replacement would exceed --max-fee-gwei %s: wait for lower fees or raise the limit",
+		return fees{}, waiting.For(waiting.FeeCapReached, "%s (nonce %d) has been pending since block %d with a "+
+			"fee of %s gwei per gas, and a replacement would exceed --max-fee-gwei %s: wait for lower fees "+
+			"or raise the limit",
 			describeTransaction(d), last.GetNonce(), d.GetAttempts()[0].GetHeadBlock(),
 			format.Gwei(new(big.Int).SetUint64(last.GetFeeCapWei())), format.Gwei(limit))
 	}

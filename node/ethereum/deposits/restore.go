@@ -87,7 +87,7 @@ func (it *depositIteration) recoverNonces(ctx context.Context) error {
 	return nil
 }
 
-const replacementHint = "; fees rise up to --max-fee-gwei once you run keysteward restore confirm"
+const replacementHint = "; after you run keysteward restore confirm, fees are raised up to --max-fee-gwei"
 
 // waitReason returns why the next nonce is not known yet, or nil if it is known.
 func (n *nonces) waitReason() *waiting.Reason {

@@ -165,14 +165,14 @@ func TestDisputedAddressIsNotPaidWhileOtherPoolsAre(t *testing.T) {
 	}))
 	s.runUntilStable(d, leader)
 	require.Equal(t, s.existing+1, s.Count())
-	require.Contains(t, s.Detail(), "disputes the withdrawal address of pool disputed")
+	require.Contains(t, s.Detail(), "the withdrawal address of pool disputed is disputed")
 
 	topUp := &fsmpb.StakeOperation{
 		Kind:   fsmpb.StakeOperation_KIND_TOP_UP,
 		Pubkey: slices.Collect(s.View().ToSign())[0].GetPubkey(),
 	}
 	_, err := d.StakePlanner().CheckReceiver(s.View(), topUp, validator.AddressCredentials(poolOwner))
-	require.ErrorContains(t, err, "disputes the withdrawal address")
+	require.ErrorContains(t, err, "is disputed after a restore")
 
 	s.putPool("disputed", &fsmpb.PoolSettings{Copies: 1, SharedKeys: 1})
 	s.runUntilStable(d, leader)

@@ -85,7 +85,7 @@ func (it *depositIteration) foreignNonceReason(account *fsmpb.Account) *waiting.
 		return waiting.For(waiting.Stopped, "%s", now.GetStop().GetReason())
 	}
 	return waiting.For(waiting.ForeignTransaction,
-		"another program used funding account %s: "+
-			"deposits continue with nonce %d when all transactions before it are final",
+		"another program used funding account %s: deposits continue with nonce %d when all earlier transactions "+
+			"are final",
 		it.cfg.Funding.Address(), account.GetResumedNonce())
 }

@@ -64,7 +64,8 @@ func (it *depositIteration) compareSettings(view *fsm.View) *waiting.Reason {
 		return nil
 	}
 	return waiting.For(waiting.FlagsDiffer,
-		"deposit settings differ between nodes: %s (leader: %s): restart the wrong ones with the correct flags",
+		"deposit settings differ between nodes: %s (leader: %s): restart the misconfigured nodes with the correct "+
+			"flags",
 		strings.Join(others, "; "), self)
 }
 
@@ -93,11 +94,10 @@ func (it *depositIteration) checkEarlierDeposits() *waiting.Reason {
 	case !known:
 		return waiting.For(waiting.IndexingEvents, "indexing deposits again from block %d", cfg.StartBlock)
 	case deposits > 0:
-		return waiting.For(waiting.EarlierUnknown, "the deposit contract has "+
-			"%d deposits before --deposit-start-block %d: if some are for keys of this seed, "+
-			"these keys would be deposited twice; set a block before the first deposit, or 0; "+
-			"if only this cluster used the seed before that block, "+
-			"confirm it with --seed-unused-before-start-block",
+		return waiting.For(waiting.EarlierUnknown, "the deposit contract has %d deposits before "+
+			"--deposit-start-block %d: if any of them are for keys of this seed, those keys would be "+
+			"deposited twice. Set the start block to a block before the first deposit, or to 0. If only this "+
+			"cluster used the seed before the start block, confirm that with --seed-unused-before-start-block",
 			deposits, cfg.StartBlock)
 	}
 	return nil

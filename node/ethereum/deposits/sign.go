@@ -119,7 +119,7 @@ func (it *depositIteration) retireCanceled(
 			continue
 		}
 		if _, err := it.session.Propose(ctx, view.RetireCanceled(pubkey)); err != nil {
-			return retired, fmt.Errorf("retire key %s, whose lost deposit had other settings: %w",
+			return retired, fmt.Errorf("retire key %s because its lost deposit was signed with different settings: %w",
 				pay.data.PublicKey, err)
 		}
 		it.log.Warn("key retired: deposit settings changed since its deposit was lost",
@@ -162,8 +162,8 @@ func (it *depositIteration) newPayment(seed *validator.Seed, key *fsmpb.Key) (pa
 	defer secret.Zero()
 	if pubkey := secret.PublicKey(); !bytes.Equal(pubkey[:], key.GetPubkey()) {
 		return payment{}, waiting.For(waiting.SeedMismatch,
-			"the seed derives %s at index %d, but the state has 0x%x there: "+
-				"the seed or the state is wrong",
+			"the seed derives key %s at index %d, but the cluster state records 0x%x for that index: the seed or "+
+				"the state is wrong",
 			pubkey, key.GetIndex(), key.GetPubkey())
 	}
 	credentials, err := cfg.Withdrawal.credentials(seed, key.GetIndex())
@@ -270,7 +270,7 @@ func (it *depositIteration) signTransaction(
 	}, nil
 }
 
-var errSigner = errors.New("the signer returned another transaction, or signed for another account")
+var errSigner = errors.New("the signer returned a different transaction, or signed with a different account")
 
 // signerReason turns an error of the signer into a reason to wait.
 func signerReason(name string, err error) error {

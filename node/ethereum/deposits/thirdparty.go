@@ -246,9 +246,9 @@ func (f *thirdPartyDeposit) code() waiting.Code {
 // explanation explains to an operator what the third-party deposit means and what to do.
 func (f *thirdPartyDeposit) explanation() string {
 	if f.signedWithKey {
-		return "it is signed with the key's secret, so the same seed is in use elsewhere, " +
-			"or another party repeated a deposit of this cluster: stop the other cluster, " +
-			"or its validators are slashed (keysteward deposits verify lists all deposits)"
+		return "it is signed with the validator's secret key, so either the same seed is in use elsewhere, or " +
+			"another party repeated a deposit of this cluster. Stop the other cluster, or its validators " +
+			"will be slashed (keysteward deposits verify lists all deposits)"
 	}
 	return "it is a top-up, which anyone can make: if you do not know who made it, make sure " +
 		"that the same seed is not in use elsewhere (keysteward deposits verify lists all deposits)"

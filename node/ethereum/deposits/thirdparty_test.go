@@ -160,7 +160,7 @@ func TestSameSeedInTwoClusters(t *testing.T) {
 		for i, s := range scenes {
 			require.NoError(t, controllers[i].iterate(t.Context(), leaders[i]))
 			require.Equal(t, string(waiting.SeedUsedElsewhere), s.Status(), s.Detail())
-			require.Contains(t, s.Detail(), "stop the other cluster")
+			require.Contains(t, s.Detail(), "Stop the other cluster")
 			requireFound(t, controllers[i], 1, 0)
 		}
 	}

@@ -57,7 +57,7 @@ func (it *depositIteration) checkForks(view *fsm.View) *waiting.Reason {
 	check := it.cfg.CheckForks()
 	if !check.Asked || (!check.Answered && isPublic(it.cfg.Network)) {
 		return waiting.For(waiting.BeaconUnreachable,
-			"no beacon node has said yet which forks the chain runs: check --beacon-api")
+			"no beacon node has reported the chain's forks yet: check --beacon-api")
 	}
 	return nil
 }

@@ -41,7 +41,7 @@ func (it *depositIteration) recordVerdicts(ctx context.Context) error {
 			Id: s.GetId(), From: s.GetState(), Verdict: verdict.Kind, Reason: verdict.Reason,
 		})
 		if _, err := it.session.Propose(ctx, command); err != nil {
-			return fmt.Errorf("record what the beacon chain did with %s: %w", describeTransaction(s), err)
+			return fmt.Errorf("record the beacon chain's result for %s: %w", describeTransaction(s), err)
 		}
 		it.log.Info("stake change checked on the beacon chain", "id", s.GetId(), "result", verdict.Reason)
 	}

@@ -174,9 +174,9 @@ func (it *depositIteration) assessPending(s txStatus) (*fsmpb.Observation, *clai
 		return nil, &claim{deposit: d, receipt: s.included, kind: fsmpb.Observation_KIND_LOST, reason: "reverted"}, w
 	case attempt.GetNonce() < it.chain.nextNonces[common.Address(d.GetAccount())]:
 		w := waiting.For(waiting.ForeignTransaction,
-			"another transaction used nonce %d of funding account %s, "+
-				"which belongs to the deposit for 0x%x: when it is final, "+
-				"deposits from this account stop until you run keysteward deposits resume",
+			"another transaction used nonce %d of funding account %s, which was reserved for the deposit for 0x%x: "+
+				"when that transaction is final, deposits from this account stop until you run keysteward "+
+				"deposits resume",
 			attempt.GetNonce(), common.Address(d.GetAccount()), d.GetPubkey())
 		w.OtherAccount = !it.isOwnTransaction(d)
 		return nil, &claim{deposit: d, kind: fsmpb.Observation_KIND_LOST}, w

@@ -80,7 +80,11 @@ func FromExternal(endpoint string, address [20]byte) (*External, error) {
 		var err error
 		service, err = new(outside.Services).At(endpoint)
 		if err != nil {
-			return nil, fmt.Errorf("%w: the endpoint is not the absolute path of a socket: %w", ErrConfig, err)
+			return nil, fmt.Errorf(
+				"%w: the endpoint must be a URL or the absolute path of a socket: %w",
+				ErrConfig,
+				err,
+			)
 		}
 		name = service.Name
 	}

@@ -45,9 +45,9 @@ type Keystore struct {
 // plainKey matches a secret key in hexadecimal, as generators of test networks print it.
 var plainKey = regexp.MustCompile(`^\s*["']?(0[xX])?[0-9a-fA-F]{64}["']?\s*$`)
 
-var errPlainKey = errors.New("an unencrypted key in hexadecimal: save its 64 digits without " +
-	"0x as KEYFILE, run geth account import --keystore FOLDER --password PASSWORDFILE KEYFILE, " +
-	"and give the new file in FOLDER together with PASSWORDFILE")
+var errPlainKey = errors.New("an unencrypted key in hexadecimal: save its 64 digits without 0x as KEYFILE, run " +
+	"geth account import --keystore FOLDER --password PASSWORDFILE KEYFILE, then use the new keystore file " +
+	"in FOLDER with PASSWORDFILE")
 
 // FromKeystore decrypts keyFile with the password in passwordFile. A final newline is not part of
 // the password, and the file can have any encoding that package textfile reads. Errors never
@@ -100,7 +100,7 @@ func decryptWithFile(encrypted, raw []byte) (*keystore.Key, error) {
 	return key, err
 }
 
-var errFormat = errors.New("expected an account in Web3 Secret Storage version 3, as geth account new writes it")
+var errFormat = errors.New("expected a Web3 Secret Storage version 3 keystore, as created by geth account new")
 
 // decrypt decrypts a keystore. It replaces go-ethereum's errors, because they quote the file. It
 // also recovers from go-ethereum's panics on missing parameters.

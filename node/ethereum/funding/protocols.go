@@ -53,7 +53,7 @@ func (f *External) check(asked, signed *types.Transaction, chainID *big.Int) err
 		return errors.New("it returned another transaction")
 	}
 	if from, err := types.Sender(signer, signed); err != nil || from != f.address {
-		return errors.New("the signature is invalid or of another account")
+		return errors.New("the signature is invalid or belongs to another account")
 	}
 	return nil
 }

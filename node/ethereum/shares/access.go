@@ -120,7 +120,7 @@ func (t *podTracker) checkAssigned(m *fsmpb.PoolPod, key validator.PublicKey) er
 	}
 	return &fsm.Refusal{
 		Code:   NotInShare,
-		Detail: fmt.Sprintf("key %s is in the share of other pods: remove it from this validator client", key),
+		Detail: fmt.Sprintf("key %s is assigned to other pods: remove it from this validator client", key),
 	}
 }
 

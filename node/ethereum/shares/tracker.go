@@ -294,7 +294,7 @@ func (s *Shares) Report(ctx context.Context, r *Report) (Share, error) {
 	pool := view.Pool(r.Pool)
 	m := view.PoolPod(r.Pod)
 	if m == nil && r.State != Up {
-		return s.withoutKeys(pool, "the pod joins when its validator client answers"), nil
+		return s.withoutKeys(pool, "the pod joins the pool when its validator client responds"), nil
 	}
 	if m == nil {
 		if err := t.join(ctx, view, r); err != nil {

@@ -35,7 +35,7 @@ func (s *Signer) decideAndRecord(r *shares.Request, decide func() error) error {
 	late := refusal != nil && refusal.Code == LateRequest
 	if contradicts && (lostRace || late) {
 		return refusedError(&fsm.Refusal{Code: fsm.Slashable, Detail: fmt.Sprintf(
-			"this pod has asked for two different messages of key %s for the duty of slot %d: "+
+			"this pod has requested signatures from key %s on two different messages for the same duty in slot %d: "+
 				"stop its validator client",
 			r.Key, r.Slot)})
 	}

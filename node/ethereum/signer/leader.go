@@ -101,7 +101,11 @@ func (l *leaderClient) decide(ctx context.Context, c *fsmpb.DecideSignatures) (f
 	list := make(fsm.SignatureDecisions, max(0, min(got.Keys, node.MaxCommandBytes)))
 	for i, refusal := range got.Refused {
 		if i < 0 || i >= len(list) {
-			return nil, fmt.Errorf("the leader's answer has a decision with index %d, but only %d keys", i, len(list))
+			return nil, fmt.Errorf(
+				"the leader's response has a decision with index %d, but covers only %d keys",
+				i,
+				len(list),
+			)
 		}
 		list[i] = &fsm.Refusal{Code: refusal.Code, Detail: refusal.Detail}
 	}

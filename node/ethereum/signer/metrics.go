@@ -40,7 +40,7 @@ func newMetrics() *metrics {
 		}),
 		batchSize: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "keysteward_signature_batch_size",
-			Help:    "Attestations that this node submitted for a decision in one command.",
+			Help:    "Number of attestations per command that this node submitted for approval.",
 			Buckets: prometheus.ExponentialBuckets(1, 2, 11),
 		}),
 	}
@@ -58,7 +58,7 @@ func (m *metrics) register(r prometheus.Registerer) error {
 	err := errors.Join(r.Register(m.duration), r.Register(m.refused), r.Register(m.byPod),
 		r.Register(m.batchSize), r.Register(m.blockWaits))
 	if err != nil {
-		return fmt.Errorf("metrics of the signer: %w", err)
+		return fmt.Errorf("register signer metrics: %w", err)
 	}
 	return nil
 }

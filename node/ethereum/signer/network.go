@@ -21,7 +21,7 @@ func (l *leaderClient) checkRoot(root []byte) error {
 		l.disputedAt.Store(new(time.Now()))
 	}
 	return fmt.Errorf(
-		"the leader's flags have genesis validators root 0x%x, not 0x%x: give all members the same --network",
+		"the leader is configured with genesis validators root 0x%x, not 0x%x: give all members the same --network",
 		l.chain.GenesisValidatorsRoot, root)
 }
 
@@ -30,7 +30,7 @@ func (l *leaderClient) checkRoot(root []byte) error {
 // leader's flags are presumed to be wrong.
 func (s *Signer) Disputed() string {
 	if at := s.leader.disputedAt.Load(); at != nil && time.Since(*at) < disputeFor {
-		return "a member and its validator client use a network that differs from this node's flags"
+		return "a member and its validator client use a different network than this node is configured for"
 	}
 	return ""
 }

@@ -86,7 +86,7 @@ func (c *secretCache) has(pubkey validator.PublicKey) bool {
 func (c *secretCache) load(ctx context.Context, view *fsm.View, pubkey validator.PublicKey) error {
 	k := view.Key(pubkey[:])
 	if k == nil {
-		return fmt.Errorf("key %s is not in the state", pubkey)
+		return fmt.Errorf("key %s is not in the cluster state", pubkey)
 	}
 	list, err := c.keys.Secrets(ctx, []*fsmpb.Key{k})
 	if err != nil {
@@ -95,7 +95,7 @@ func (c *secretCache) load(ctx context.Context, view *fsm.View, pubkey validator
 	defer list[0].Zero()
 	if !k.GetImported() {
 		if other := list[0].PublicKey(); other != pubkey {
-			return fmt.Errorf("index %d derives key %s, not %s", k.GetIndex(), other, pubkey)
+			return fmt.Errorf("at index %d the seed derives key %s, not %s", k.GetIndex(), other, pubkey)
 		}
 	}
 	plain := list[0].Bytes()

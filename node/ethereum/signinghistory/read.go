@@ -189,7 +189,7 @@ func (r *reader) value(start json.Token, depth int) error {
 		}
 		return nil
 	}
-	return displayableErrorf("expected a JSON object with a history")
+	return displayableErrorf("expected a JSON object with a signing history")
 }
 
 func (r *reader) next(depth int) error {
@@ -282,7 +282,7 @@ func (r *reader) entries(hasKeys *bool) error {
 		return err
 	}
 	if start != json.Delim('[') {
-		return displayableErrorf("data is not a list")
+		return displayableErrorf("the field data is not a list")
 	}
 	for n := 1; r.decoder.More(); n++ {
 		var entry keyJSON

@@ -107,7 +107,11 @@ func readFee(ctx context.Context, client *chain.Client, contract common.Address)
 	}
 	fee := new(big.Int).SetBytes(output)
 	if fee.Cmp(big.NewInt(maxFeeWei/2)) > 0 {
-		return 0, fmt.Errorf("%w, so one costs %s wei now; the limit is 0.005 ETH: try again later", ErrFeeTooHigh, fee)
+		return 0, fmt.Errorf(
+			"%w, so the fee is now %s wei per request, and the limit is 0.005 ETH: try again later",
+			ErrFeeTooHigh,
+			fee,
+		)
 	}
 	return fee.Int64(), nil
 }

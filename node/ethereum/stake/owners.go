@@ -52,8 +52,8 @@ func (p *Planner) CheckReceiver(
 		return "", nil // A consolidation does not change the owner of the stake.
 	}
 	if view.DisputesOwner(k, credentials[:]) {
-		return "", impossible("a restore disputes the withdrawal address of pool %s: "+
-			"see keysteward restore status, and apply the pool first",
+		return "", impossible("the withdrawal address of pool %s is disputed after a restore: see keysteward "+
+			"restore status, and apply the pool first",
 			view.PoolOf(k))
 	}
 	return p.checkOwner(v, deposited, fsm.PoolID(k) != 0 || view.TermsOf(k) != nil)
@@ -92,8 +92,8 @@ func (p *Planner) checkOwner(v Validator, deposited *validator.Credentials, inPo
 	case hadAddress || v.Owner() == p.Account:
 		return "", nil
 	}
-	return "", impossible("validator %s belongs to %s, but this cluster deposited with BLS credentials: "+
-		"if you changed them to this address, add it to --allowed-withdrawal-addresses",
+	return "", impossible("validator %s belongs to %s, but this cluster deposited with BLS credentials: if you "+
+		"changed the credentials to this address, add the address to --allowed-withdrawal-addresses",
 		v.PublicKey, ownerText(v.Credentials))
 }
 

@@ -42,12 +42,13 @@ func (p *Planner) Recorded(view *fsm.View, pubkey validator.PublicKey) (Validato
 	d := view.Deposit(pubkey[:])
 	if d.GetState() != fsmpb.DepositState_DEPOSIT_STATE_FINAL || d.GetChainId() != p.Network.ChainID {
 		return Validator{}, impossible(
-			"key %s has no finalized deposit from this cluster, and no beacon node (--beacon-api) knows its validator",
+			"key %s has no finalized deposit from this cluster, and no beacon node (--beacon-api) reports a "+
+				"validator for it",
 			pubkey)
 	}
 	if view.Key(pubkey[:]).GetReturned() {
-		return Validator{}, impossible("key %s was retired and imported again: "+
-			"only a beacon node (--beacon-api) can tell who owns its validator", pubkey)
+		return Validator{}, impossible("key %s was retired and imported again: a beacon node (--beacon-api) is "+
+			"required to determine who owns its validator", pubkey)
 	}
 	v := Validator{
 		PublicKey:   pubkey,

@@ -203,8 +203,10 @@ func (v Validator) excessWarning(addedGwei uint64) string {
 		"the balance above %d ETH earns nothing, and is paid out to the withdrawal address if there is one",
 		most/validator.GweiPerETH)
 	if v.IncomingGwei > 0 {
-		warning += fmt.Sprintf("; pending deposits and consolidations already add up to %s ETH to this validator",
-			format.Decimal(new(big.Int).SetUint64(v.IncomingGwei), format.GweiDigits))
+		warning += fmt.Sprintf(
+			"; pending deposits and consolidations will already add up to %s ETH to this validator's balance",
+			format.Decimal(new(big.Int).SetUint64(v.IncomingGwei), format.GweiDigits),
+		)
 	}
 	return warning
 }

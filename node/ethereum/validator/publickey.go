@@ -46,7 +46,7 @@ func (k *PublicKey) UnmarshalText(text []byte) error {
 // the BLS signature draft).
 func (k PublicKey) Check() error {
 	if !isPublicKey(k) {
-		return fmt.Errorf("%w: %s is not a point of the group", ErrPublicKey, k)
+		return fmt.Errorf("%w: %s is not a valid point of the BLS12-381 G1 subgroup", ErrPublicKey, k)
 	}
 	return nil
 }

@@ -7,7 +7,7 @@ import (
 )
 
 var (
-	errNotReplicated = errors.New("it has received no log entries since the last transfer to it failed")
+	errNotReplicated = errors.New("the target has received no log entries since the last transfer to it failed")
 	errLateTransfer  = errors.New("another leader was elected before the transfer arrived")
 )
 

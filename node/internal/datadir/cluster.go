@@ -41,7 +41,7 @@ func (f *Folder) readCluster() error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("read the node's cluster: %w", err)
+		return fmt.Errorf("read the node's cluster ID: %w", err)
 	}
 	text, joining := strings.CutSuffix(strings.TrimSpace(string(b)), joiningMarker)
 	if !clusterIDText.MatchString(text) {
@@ -75,7 +75,7 @@ func (f *Folder) writeCluster(cluster string, joining bool) error {
 	// Check that the data folder was not replaced since this process opened it. A replacement may
 	// belong to a new node, and must not be written to.
 	if err := f.held.check(); err != nil {
-		return fmt.Errorf("record the node's cluster: %w", err)
+		return fmt.Errorf("record the node's cluster ID: %w", err)
 	}
 	path := filepath.Join(f.path, clusterFile)
 	text := cluster + "\n"
@@ -92,7 +92,7 @@ func (f *Folder) writeCluster(cluster string, joining bool) error {
 		err = atomicfile.Write(path, []byte(text))
 	}
 	if err != nil {
-		return fmt.Errorf("record the node's cluster: %w", err)
+		return fmt.Errorf("record the node's cluster ID: %w", err)
 	}
 	b.cluster = cluster
 	b.joining = joining

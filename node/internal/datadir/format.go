@@ -56,7 +56,7 @@ func (f *Folder) storedFormat() (int, error) {
 		return 1, nil
 	}
 	if err != nil {
-		return 0, fmt.Errorf("format of the data folder: %w", err)
+		return 0, fmt.Errorf("read the format version of the data folder: %w", err)
 	}
 	format, err := strconv.Atoi(strings.TrimSpace(string(text)))
 	if err != nil || format < dataFormat {
@@ -143,7 +143,7 @@ func (f *Folder) openStable(inLog *raftlog.Store, log *slog.Logger, fail func(er
 		failpoint.Reach(PointStableUncounted)
 		content := []byte(strconv.Itoa(dataFormat) + "\n")
 		if err := atomicfile.Write(filepath.Join(f.path, formatFile), content); err != nil {
-			return nil, fmt.Errorf("format of the data folder: %w", err)
+			return nil, fmt.Errorf("write the format version of the data folder: %w", err)
 		}
 		failpoint.Reach(PointStableCounts)
 	}

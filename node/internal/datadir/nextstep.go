@@ -9,9 +9,9 @@ import (
 const emptyFolderStep = "If the other members are a majority, start this node with an empty data folder: " +
 	"docs/runbook.md#a-disk-is-lost. Never empty the folders of half or more of the voters"
 
-const outdatedCopyStep = "The node does not start again, because it would sign from an old state. To move the " +
-	"member, stop the original and copy its data again, into a new folder. Otherwise set this folder aside, but " +
-	"keep it: keysteward cluster recover can still use it. See docs/runbook.md#a-node-is-a-copy"
+const outdatedCopyStep = "The node will not start again, because it would sign from an outdated state. To move the " +
+	"member, stop the original and copy its data again, into a new folder. Otherwise set this folder aside, " +
+	"but keep it: keysteward cluster recover can still use it. See docs/runbook.md#a-node-is-a-copy"
 
 // WithNextStep appends advice for the operator to an error about the data folder.
 func WithNextStep(err error) error {

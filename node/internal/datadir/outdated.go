@@ -45,7 +45,7 @@ func (f *Folder) ForgetOutdated() error {
 		return err
 	}
 	if err := f.overwriteFormat(dataFormat); err != nil {
-		return fmt.Errorf("remove the mark of an outdated copy: %w", err)
+		return fmt.Errorf("remove the outdated-copy marker: %w", err)
 	}
 	return nil
 }
@@ -70,5 +70,9 @@ func (f *Folder) refuseOutdated() error {
 	if err != nil || !outdated {
 		return err
 	}
-	return fmt.Errorf("%w: at an earlier start, another process ran as %s", ErrOutdatedCopy, f.nodeID)
+	return fmt.Errorf(
+		"%w: during an earlier start, another process was already running as %s",
+		ErrOutdatedCopy,
+		f.nodeID,
+	)
 }

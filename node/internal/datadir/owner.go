@@ -21,11 +21,11 @@ func CheckOwner(folder string, euid int) error {
 		return nil // The folder has no data.
 	}
 	if err != nil {
-		return fmt.Errorf("owner of the data folder: %w", withOwner(err))
+		return fmt.Errorf("check the owner of the data folder: %w", withOwner(err))
 	}
 	if owner != euid {
-		return fmt.Errorf("%s: %w: the node runs as uid %d and could not read files of uid %d. "+
-			"Repeat as that user: sudo -u '#%[3]d' …",
+		return fmt.Errorf("%s: %w: the node runs as uid %d and would be unable to read files created by uid %d. "+
+			"Repeat as the node's user: sudo -u '#%[3]d' …",
 			folder, ErrNotOwner, owner, euid)
 	}
 	return nil

@@ -17,7 +17,7 @@ func TestRecoverOnlyAsTheOwner(t *testing.T) {
 	require.NoError(t, CheckOwner(path, os.Geteuid()))
 	err := CheckOwner(path, os.Geteuid()+1)
 	require.ErrorIs(t, err, ErrNotOwner)
-	require.ErrorContains(t, err, "Repeat as that user")
+	require.ErrorContains(t, err, "Repeat as the node's user")
 }
 
 func TestVerifyReportsTheOwnerOfAFile(t *testing.T) {

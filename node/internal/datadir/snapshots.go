@@ -84,7 +84,7 @@ func (s *checksumSink) Close() error {
 		err = atomicfile.Write(filepath.Join(s.folder, metaSumFile), []byte(sumText(meta)+"\n"))
 	}
 	if err != nil {
-		return fmt.Errorf("checksum of the snapshot: %w", err)
+		return fmt.Errorf("write the snapshot checksum: %w", err)
 	}
 	return nil
 }

@@ -50,9 +50,12 @@ func decodeText(data []byte) ([]byte, error) {
 	}
 	switch content := bytes.TrimSpace(text); {
 	case len(content) == 0:
-		return nil, refuse("", "empty: provide the file that kubectl uses for the cluster")
+		return nil, refuse("", "the file is empty: provide the file that kubectl uses for the cluster")
 	case bytes.HasPrefix(content, []byte("-----BEGIN ")):
-		return nil, refuse("", "a certificate or key in PEM: provide the file that kubectl uses for the cluster")
+		return nil, refuse(
+			"",
+			"the file is a certificate or key in PEM: provide the file that kubectl uses for the cluster",
+		)
 	case bytes.ContainsRune(content, ':'):
 		// Every kubeconfig contains a colon, and base64 never does.
 		return bytes.TrimRight(text, " \t\n"), nil
@@ -123,10 +126,16 @@ func fromSecret(text []byte) ([]byte, error) {
 	const extract = "kubectl get secret NAME -o jsonpath='{.data.KEY}' | base64 -d"
 	switch keys := slices.Sorted(maps.Keys(found)); len(keys) {
 	case 0:
-		return nil, refuse("", "a Secret without a valid kubeconfig (kind Config): check its content with "+extract)
+		return nil, refuse(
+			"",
+			"the file is a Secret without a valid kubeconfig (kind Config): check its content with "+extract,
+		)
 	case 1:
 		return found[keys[0]], nil
 	default:
-		return nil, refuse("", "a Secret with kubeconfigs in "+formatNames(keys)+": extract one with "+extract)
+		return nil, refuse(
+			"",
+			"the file is a Secret with kubeconfigs in "+formatNames(keys)+": extract one with "+extract,
+		)
 	}
 }

@@ -198,7 +198,7 @@ func TestUnsafeOrInvalidKubeconfigsAreRefused(t *testing.T) {
 		"exec": {
 			user("exec: {apiVersion: client.authentication.k8s.io/v1, command: " +
 				"sh, args: [passw0rd], interactiveMode: Never}"),
-			"user.exec", "run programs",
+			"user.exec", "run credential plugins",
 		},
 		"auth-provider": {
 			user("auth-provider: {name: gcp, config: {a: passw0rd}}"), "user.auth-provider", "auth providers",

@@ -18,7 +18,7 @@ func readCluster(c *clientcmdapi.Cluster) (Public, error) {
 	switch {
 	case c.InsecureSkipTLSVerify:
 		return Public{}, refuse("cluster.insecure-skip-tls-verify",
-			"it would trust any server: embed the cluster's CA as certificate-authority-data")
+			"not allowed, because it would trust any server: embed the cluster's CA as certificate-authority-data")
 	case c.CertificateAuthority != "":
 		return Public{}, refuse("cluster.certificate-authority",
 			"files on this server are not read: embed the file as certificate-authority-data "+

@@ -47,7 +47,7 @@ func checkUser(u *clientcmdapi.AuthInfo) error {
 		has           bool
 		field, reason string
 	}{
-		{u.Exec != nil, "user.exec", "this server does not run programs of a kubeconfig: " + instead},
+		{u.Exec != nil, "user.exec", "this server does not run credential plugins: " + instead},
 		{u.AuthProvider != nil, "user.auth-provider", "Kubernetes no longer supports auth providers: " + instead},
 		{u.ClientCertificate != "", "user.client-certificate", "files on this server are not read: " + flatten},
 		{u.ClientKey != "", "user.client-key", "files on this server are not read: " + flatten},

@@ -64,7 +64,7 @@ func checkToken(token string) error {
 	case strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }):
 		return refuse(field, "contains characters that are invalid in a token")
 	case strings.HasPrefix(string(decoded), "eyJ") && strings.Count(string(decoded), ".") == 2:
-		return refuse(field, "still in base64, as in a Secret: decode it (base64 -d)")
+		return refuse(field, "the token is still in base64, as in a Secret: decode it (base64 -d)")
 	}
 	return nil
 }

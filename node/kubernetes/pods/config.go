@@ -56,7 +56,7 @@ func (c Config) complete() (Config, error) {
 	case c.Kubernetes == nil:
 		return c, errors.Join(ErrConfig, errors.New("no Kubernetes client"))
 	case c.View == nil:
-		return c, errors.Join(ErrConfig, errors.New("no source of the state"))
+		return c, errors.Join(ErrConfig, errors.New("no view of the cluster state"))
 	case c.RestAfterProof < 0:
 		return c, errors.Join(ErrConfig, errors.New("RestAfterProof is negative"))
 	}

@@ -95,9 +95,9 @@ func (e *keyEvents) update(view *fsm.View, a *fsmpb.Allocation) {
 	}
 	switch {
 	case current.proof == fsmpb.Proof_KIND_LEASE_EXPIRED:
-		e.post(name, current.uid, true, EventLeaseRanOut, "the lease of %s expired: the keys become free%s. "+
-			"If the lease is renewed before then, the pod continues. "+
-			"Otherwise the pod cannot sign again, and you must delete it: %s",
+		e.post(name, current.uid, true, EventLeaseRanOut, "the lease of %s expired: the keys become free%s. If the "+
+			"lease is renewed before then, the pod keeps its keys. Otherwise the pod cannot sign again, and "+
+			"you must delete it: %s",
 			format.Plural(current.keys, "key"), e.whenFreeText(view, a), deleteCommand(name))
 	case current.proof != fsmpb.Proof_KIND_UNSPECIFIED:
 		e.post(name, current.uid, false, EventKeysProven,

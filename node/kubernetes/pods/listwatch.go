@@ -165,7 +165,7 @@ func (l *listWatch) acceptList(save func()) error {
 	l.w.mu.Lock()
 	defer l.w.mu.Unlock()
 	if identity != before || identity != l.w.identity || ctx.Err() != nil {
-		return errors.New("the Kubernetes cluster changed during the list")
+		return errors.New("the Kubernetes cluster changed during the list request")
 	}
 	save()
 	l.lastEvent = l.w.cfg.now()

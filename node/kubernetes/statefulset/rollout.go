@@ -25,7 +25,7 @@ func rolloutAdvice(set *apps.StatefulSet) string {
 	if !updating || status.ReadyReplicas > 0 {
 		return ""
 	}
-	return fmt.Sprintf("Kubernetes does not continue its rolling update while no pod is ready. "+
-		"If the other pods cannot start with their old settings, run: kubectl -n %s delete pod -l %s",
+	return fmt.Sprintf("Kubernetes does not continue the rolling update while no pod is ready. If the other pods "+
+		"cannot start with their old settings, run: kubectl -n %s delete pod -l %s",
 		set.Namespace, metav1.FormatLabelSelector(set.Spec.Selector))
 }

@@ -114,7 +114,7 @@ func TestBatchesShrinkAndKeepTheirOrder(t *testing.T) {
 func TestUnansweredCallsFailTheBatch(t *testing.T) {
 	t.Parallel()
 	for says, refuse := range map[string]func(http.ResponseWriter, []message){
-		"unanswered":            with(200, `[null,{"id":0,"result":1}]`),
+		"has no result":         with(200, `[null,{"id":0,"result":1}]`),
 		"no project [redacted]": with(200, `{"id":null,"error":{"message":"no project key-4711"}}`),
 		"response: Sign in":     with(200, "<h1>Sign in</h1>"),
 		"too long":              with(200, strings.Repeat(" ", 1<<16)),

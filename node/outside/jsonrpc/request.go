@@ -127,7 +127,7 @@ func storeResponses(responses []response, unanswered map[string]*rpc.BatchElem, 
 	if requestRefusal == nil && len(unanswered) == 0 {
 		return nil
 	}
-	return cmp.Or(requestRefusal, firstError, refusalFor("the response leaves a call unanswered", 0))
+	return cmp.Or(requestRefusal, firstError, refusalFor("the response has no result for at least one call", 0))
 }
 
 func refusalFor(reason string, code int) *outside.Refusal {

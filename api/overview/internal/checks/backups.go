@@ -14,7 +14,7 @@ var (
 	StateRolledBack = &Kind{
 		Code: "state-rolled-back", Severity: critical, Area: wire.AreaCluster,
 		Alert: generalAlert, Runbook: "volumes-were-rolled-back",
-		When: "the leader found a scheduled backup that is ahead of its state",
+		When: "the leader found a scheduled backup that is newer than the cluster's state",
 	}
 )
 
@@ -34,8 +34,9 @@ func backupItems(f *facts.Facts) (items []Item) {
 	if b.Ahead != "" {
 		items = append(items, Item{
 			Kind: StateRolledBack, Title: "The cluster runs with outdated data",
-			Text: "Its own backup " + b.Ahead + " was newer than its state, so the data folders were rolled back, " +
-				"for example from volume snapshots. The cluster can sign twice and give one keystore to two pods.",
+			Text: "Its own backup " + b.Ahead + " was newer than the cluster's state. This means that the data " +
+				"folders were rolled back, for example from volume snapshots. The cluster can sign twice and " +
+				"give one keystore to two pods.",
 			Action: "Restore that backup now. " +
 				"The only safe way to start from a copy of a data folder is keysteward cluster recover.",
 			Command: "keysteward restore --stored " + b.Ahead + " --force-older",

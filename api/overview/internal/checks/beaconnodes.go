@@ -13,7 +13,7 @@ var BeaconNode = &Kind{
 	When: "the leader has been unable to use one of its beacon nodes for 30 seconds, " +
 		"or for 15 minutes if that node is syncing",
 	Notes: []string{
-		"It also names a beacon node whose head is [behind](../validators/deposits.md#several-beacon-nodes).",
+		"This item also reports a beacon node whose head is [behind](../validators/deposits.md#several-beacon-nodes).",
 	},
 }
 

@@ -32,8 +32,9 @@ func blsDepositItems(f *facts.Facts) []Item {
 	}
 	return []Item{{
 		Kind: BLSDeposits, Title: "New validators get BLS withdrawal credentials (0x00)",
-		Text: "From the Heze fork on, such a deposit is burned, even if it was made earlier and still waits in the " +
-			"queue. The cluster stops paying such deposits once a beacon node knows of a fork after Gloas.",
+		Text: "Starting with the Heze fork, such a deposit is burned, even if it was made before the fork and is " +
+			"still in the queue. The cluster stops paying such deposits once a beacon node reports a fork " +
+			"after Gloas.",
 		Action: "Replace --bls-withdrawal with --withdrawal-address on all servers.",
 	}}
 }

@@ -30,7 +30,8 @@ var (
 	}
 )
 
-const renewalAdvice = "If you use the Helm chart, its renewal has failed: see docs/start/kubernetes.md#certificates."
+const renewalAdvice = "If you use the Helm chart, its certificate renewal has failed: " +
+	"see docs/start/kubernetes.md#certificates."
 
 var memberCertificates = Check{Kinds: []*Kind{CertificateExpiring}, Find: memberCertificateItems}
 
@@ -97,7 +98,7 @@ func clientCertificateItems(f *facts.Facts) (items []Item) {
 			Object: c.Serial,
 			Title:  "Validator client " + c.Name + " needs a new certificate",
 			Text: "Its client certificate is valid until " + format.Time(c.Expires) +
-				". It gets no signatures after that.",
+				". After that, the validator client gets no signatures.",
 			Action: "Issue a new one, for example with keysteward tls client, " +
 				"and replace the files. signer-proxy reloads them.",
 		})

@@ -57,7 +57,7 @@ func buildersItem(f *facts.Facts, n signer.ClientNote) Item {
 		it.SummedUpIn = new(scope.Cluster()) // The item about the fork names the pod.
 	}
 	it.Title = it.Object + " lacks the builders of pool " + n.Pool
-	it.Text = withReason("It keeps signing, but from Gloas on its blocks can earn less", n.BuildersError)
+	it.Text = withReason("It keeps signing, but its blocks can earn less after the Gloas fork", n.BuildersError)
 	it.Action = "Update its validator client and its signer-proxy, or change the setting that the client refuses. " +
 		"Lodestar refuses all builders if one has a cap above 0, " +
 		"unless it runs with --allowDangerousTrustedPayments."

@@ -27,7 +27,7 @@ func clockItems(f *facts.Facts) (items []Item) {
 		}
 		items = append(items, Item{
 			Kind: MemberClock, Object: m.ID, Title: "The clock of " + m.Name + " differs", Grace: memberGrace,
-			Text: withReason("It may be wrong", detail) +
+			Text: withReason("The clock may be wrong", detail) +
 				" A node with a wrong clock miscalculates the current slot and the expiry of tokens and certificates.",
 			Action: "Compare the clocks of all members' machines with a time server, and correct the wrong ones. " +
 				"Until then, release no keystores.",

@@ -17,7 +17,7 @@ var (
 	CloudWaiting = &Kind{
 		Code: "cloud-waiting", Severity: warning, Area: wire.AreaClouds,
 		Alert: generalAlert, Runbook: remedyTable,
-		When: "a logical cloud has waited in a cluster for a minute",
+		When: "a logical cloud has been waiting to become ready in a cluster for a minute",
 	}
 	CloudFailed = &Kind{
 		Code: "cloud-failed", Severity: warning, Area: wire.AreaClouds,

@@ -49,7 +49,7 @@ func commitItems(f *facts.Facts) (items []Item) {
 		// A member that lags by more than MaxLag entries has an item already.
 		if detail != "" && m.State == wire.MemberStateLagging && m.Lag <= facts.MaxLag {
 			items = append(items, laggingItem(m,
-				withReason("The other members commit writes, but its /readyz reports", detail)))
+				withReason("The other members commit writes, but this member's /readyz reports", detail)))
 		}
 	}
 	return items

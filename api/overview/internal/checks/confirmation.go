@@ -18,9 +18,9 @@ var (
 	AttestationUnconfirmed = &Kind{
 		Code: "attestation-unconfirmed", Severity: warning, Area: wire.AreaKeys,
 		Alert: "KeystewardAttestationsUnconfirmed", Runbook: "attestations-are-not-confirmed",
-		When: "a member has signed attestations for 30 seconds while too few beacon nodes answered, " +
-			"has signed disputed ones with `--confirm-mode warn`, " +
-			"or refuses votes because its beacon nodes do not answer or repeatedly lack the block",
+		When: "a member has signed attestations for 30 seconds while too few beacon nodes answered, has signed " +
+			"disputed attestations with `--confirm-mode warn`, or refuses attestations because its beacon " +
+			"nodes do not answer or repeatedly lack the block",
 	}
 	BeaconNodeDiffers = &Kind{
 		Code: "beacon-node-differs", Severity: warning, Area: wire.AreaKeys,
@@ -69,7 +69,11 @@ func confirmationItems(f *facts.Facts) (items []Item) {
 			Object: host,
 			Title:  "Beacon node " + host + " sees another chain",
 			Grace:  beaconGrace,
-			Text:   fmt.Sprintf("It has source %s and target %s, unlike another beacon node.", v.Source, v.Target),
+			Text: fmt.Sprintf(
+				"It reports source %s and target %s, which differs from another beacon node.",
+				v.Source,
+				v.Target,
+			),
 			Action: "Find out which chain is right, and repair the beacon node or execution client that is wrong.",
 		})
 	}

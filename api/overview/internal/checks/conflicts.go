@@ -76,7 +76,8 @@ func conflictItem(c facts.Conflict) Item {
 	it.Action = "Stop the pod, or give it keys of its own."
 	if c.Slashable {
 		it.Title = it.Object + " asked for a slashable signature"
-		it.Action = "Check that only one validator client has its credentials, and check its clock and beacon node."
+		it.Action = "Check that only one validator client has the pod's credentials, and check that client's clock " +
+			"and beacon node."
 	}
 	return it
 }

@@ -16,14 +16,14 @@ var (
 	KeysUnserved = &Kind{
 		Code: "keys-unserved", Severity: critical, Area: wire.AreaKeys, LosesDuties: true,
 		Alert: "KeystewardKeysUnserved", Runbook: "shared-keys-lack-clients",
-		When: "for 30 seconds some keys of a [shared pool](../validators/shared-pools.md#when-pods-change) " +
-			"have been in no working pod",
+		When: "for 30 seconds, no working pod has served some keys of a [shared " +
+			"pool](../validators/shared-pools.md#when-pods-change)",
 		Notes: []string{"The item appears two epochs later if a pod has not attested yet and no pod is broken."},
 	}
 	KeysLackCopies = &Kind{
 		Code: "keys-lack-copies", Severity: warning, Area: wire.AreaKeys,
 		Alert: "KeystewardKeysUnserved", Runbook: "shared-keys-lack-clients",
-		When:  "for 5 minutes some keys have been in fewer working pods than `copies`",
+		When:  "for 5 minutes, some keys have been served by fewer working pods than `copies`",
 		Notes: []string{"The item appears two epochs later if a pod has not attested yet and no pod is broken."},
 	}
 )

@@ -34,8 +34,8 @@ var (
 		Code: "deposits-waiting", Severity: warning, Area: wire.AreaDeposits,
 		Alert: "KeystewardDepositsWait", Runbook: remedyTable,
 		When: "deposits have [waited](../runbook.md#deposits-wait) for 30 seconds",
-		Notes: []string{"The item waits 15 to 60 minutes if the reason is syncing or indexing. " +
-			"Limits that you set count only while pods wait."},
+		Notes: []string{"The item appears only after 15 to 60 minutes if the reason is syncing or indexing. A " +
+			"limit that you set raises the item only while pods are waiting for keys."},
 	}
 	FundsLow = &Kind{
 		Code: "funds-low", Severity: warning, Area: wire.AreaDeposits,
@@ -144,7 +144,7 @@ func stopItem(f *facts.Facts, a *fsmpb.Account, stop *fsmpb.Stop) Item {
 	}
 	var actions []string
 	if len(kinds) > 1 {
-		actions = []string{"Resuming lifts all these stops, so resolve each of them first."}
+		actions = []string{"Resuming deposits lifts all these stops at once, so resolve each of them first."}
 	}
 	for _, kind := range kinds {
 		actions = append(actions, stopAdvice[kind].action)
@@ -157,8 +157,8 @@ var stopAdvice = map[fsm.StopKind]struct{ text, action string }{
 	fsm.StoppedByFrontRun: {"A deposit went to another owner", frontRunAction},
 	fsm.StoppedByUnexplainedNonces: {
 		"The cluster may lack keys that it paid for",
-		"Top-ups are harmless. For missing keys, " +
-			"restore a newer backup or restart the nodes with --seed-start-indexes.",
+		"If the transactions were top-ups, they are harmless. If keys are missing, restore a newer backup or " +
+			"restart the nodes with --seed-start-indexes.",
 	},
 	fsm.StoppedByFork: {
 		"A deposit could be lost",

@@ -22,13 +22,14 @@ var (
 	RestoreRedirects = &Kind{
 		Code: "restore-redirects", Severity: critical, Area: wire.AreaCluster,
 		Alert: generalAlert, Runbook: "restore-a-backup",
-		When: "a pool's fee recipient or withdrawal address differs between " +
-			"a restored backup and the state that it replaced, and the pool was not applied since",
+		When: "a pool's fee recipient or withdrawal address differs between a restored backup and the state that " +
+			"it replaced, and the pool has not been applied since",
 	}
 	RestoreDisputes = &Kind{
 		Code: "restore-disputes", Severity: warning, Area: wire.AreaCluster,
 		Alert: generalAlert, Runbook: "restore-a-backup",
-		When: "a restore withholds access that the backup grants to pools or clouds, until they are applied again",
+		When: "a restore withholds access that the backup grants to pools or clouds, until those pools or clouds " +
+			"are applied again",
 	}
 )
 
@@ -49,7 +50,8 @@ func disputeItems(f *facts.Facts) (items []Item) {
 		items = append(items, Item{
 			Kind: RemovedKEKRestored, Object: id, Title: "A removed key-encryption key was restored",
 			Text: "A restore has undone the removal of " + id +
-				". Anyone who has that key can decrypt new backups, so the members do not share sessions.",
+				". Anyone who has that key can decrypt new backups. As a precaution, the members do not share " +
+				"sign-in sessions.",
 			Action: "Run keysteward seal add with a key that all members have. " +
 				"The leader then removes the old key again.",
 		})
@@ -62,7 +64,7 @@ func disputeItems(f *facts.Facts) (items []Item) {
 				Scope:  scope.Pool(p.GetName()),
 				Text:   text,
 				Action: adviceChooseVersion,
-				Title:  "A restore disputes where pool " + p.GetName() + " is paid",
+				Title:  "An address of pool " + p.GetName() + " is disputed after a restore",
 			})
 		} else if p.GetDisputed() != nil {
 			pools++

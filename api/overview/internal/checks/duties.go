@@ -22,13 +22,13 @@ var (
 	PoolStopped = &Kind{
 		Code: "pool-stopped", Severity: critical, Area: wire.AreaKeys, LosesDuties: true,
 		Alert: "KeystewardPoolStopped", Runbook: "duties-are-missed",
-		When: "no key of a pool attested in the last epoch that was read, " +
-			"or for four epochs if the pool has fewer than four keys",
+		When: "no key of a pool attested in the last checked epoch, or in the last four epochs if the pool has " +
+			"fewer than four keys",
 	}
 	KeysIdle = &Kind{
 		Code: "keys-idle", Severity: critical, Area: wire.AreaKeys, LosesDuties: true,
 		Alert: "KeystewardDutiesMissed", Runbook: "duties-are-missed",
-		When: "active validators with free keys missed two epochs",
+		When: "active validators whose keys no pod holds missed two epochs",
 	}
 )
 
@@ -38,7 +38,7 @@ const (
 )
 
 var missTexts = map[wire.MissReason]string{
-	wire.MissReasonNotAsked: " The remote signer was not asked.",
+	wire.MissReasonNotAsked: " The remote signer received no signing requests.",
 	wire.MissReasonRefused:  " The remote signer refused its requests.",
 	wire.MissReasonLate:     " The remote signer signed, but the attestations were late or not published.",
 }
@@ -80,7 +80,7 @@ func dutyItems(f *facts.Facts) (items []Item) {
 				Kind:  KeysIdle,
 				Scope: scope.Pool(g.Pool),
 				Title: "Active validators have no pod",
-				Text: fmt.Sprintf("%s of pool %s missed two epochs, up to epoch %d, and lose stake.",
+				Text: fmt.Sprintf("%s of pool %s missed two epochs, up to epoch %d. Stake is being lost.",
 					format.Plural(int(g.Failing), "validator"), g.Pool, f.Chain.Epoch),
 				Action:  "Allocate the keys to a pod, or exit the validators.",
 				Command: "keysteward keys list --state free",
@@ -160,7 +160,7 @@ func withMissingOf(it Item, g beacon.Group) Item {
 }
 
 func missedText(f *facts.Facts, g beacon.Group, why wire.MissReason) string {
-	return fmt.Sprintf("The chain lacks %d of its %s of epoch %d.%s",
+	return fmt.Sprintf("%d of its %s for epoch %d did not reach the chain.%s",
 		g.MissedAttestations, format.Plural(int(g.Attested+g.MissedAttestations), "attestation"),
 		f.Chain.Epoch, missTexts[why])
 }
@@ -173,7 +173,8 @@ func stoppedItem(f *facts.Facts, pool beacon.Group) Item {
 		Scope:          scope.Pool(pool.Pool),
 		Title:          "Pool " + pool.Pool + " has stopped attesting",
 		Text: fmt.Sprintf(
-			"The chain lacks all %d of its attestations of epoch %d. Its validators lose stake, and miss their blocks.",
+			"All %d of its attestations for epoch %d are missing from the chain. Its validators are losing stake "+
+				"and will miss their block proposals.",
 			pool.MissedAttestations, f.Chain.Epoch),
 		Action:  "Check that its pods run, and that their validator clients reach the signer and a synced beacon node.",
 		Command: "keysteward assignments",

@@ -71,7 +71,7 @@ func SignedInQuarantineItem(pool string, keys []*fsmpb.Key) Item {
 	key := httpserver.Hex(k.GetPubkey())
 	more := ""
 	if n := len(keys) - 1; n > 0 {
-		more = fmt.Sprintf(" Other keys that did the same: %d.", n)
+		more = fmt.Sprintf(" Other keys that also signed: %d.", n)
 	}
 	return Item{
 		Kind:    KeyRunsElsewhere,

@@ -18,8 +18,8 @@ var (
 	ExitOverdue = &Kind{
 		Code: "exit-overdue", Severity: warning, Area: wire.AreaKeys,
 		Alert: generalAlert, Runbook: "an-exit-is-overdue",
-		When: "the chain lacks a [submitted exit](../validators/validators.md#voluntary-exit) " +
-			"after four epochs; one item for each pool",
+		When: "a [submitted exit](../validators/validators.md#voluntary-exit) is still not on the chain after four " +
+			"epochs; one item for each pool",
 	}
 	ExitLimit = &Kind{
 		Code: "exit-limit", Severity: warning, Area: wire.AreaKeys,
@@ -69,7 +69,7 @@ func overdueExitItems(f *facts.Facts) (items []Item) {
 			Scope: scope.Pool(pool),
 			Since: overdue.submitted.Add(overdueAfter),
 			Title: "Exits of pool " + pool + " do not reach the chain",
-			Text: fmt.Sprintf("The beacon chain lacks %s. The oldest is for key %s.",
+			Text: fmt.Sprintf("The beacon chain has not included %s. The oldest is for key %s.",
 				format.Plural(overdue.count, "submitted exit"), key),
 			Action: "Sign each exit with keysteward keys exit PUBLICKEY --print, and submit it elsewhere, such as to " +
 				"another beacon node. The leader keeps sending the exits, but Lighthouse does not broadcast a " +

@@ -54,12 +54,12 @@ func gloasItems(f *facts.Facts) []Item {
 
 func gloasCauses(f *facts.Facts) []forkCause {
 	nodes := forkCause{
-		problem: "Beacon nodes that lack the fork or have an earlier date, and would leave the chain",
+		problem: "Beacon nodes that would leave the chain, because they have no date or an earlier date for the fork",
 		remedy:  "Update these beacon nodes and their execution clients.",
 	}
 	pods := forkCause{
-		problem: "Pods that would miss every duty, " +
-			"because their validator client does not serve builder_config and so seems to lack the fork",
+		problem: "Pods that would miss every duty, because their validator client does not serve builder_config " +
+			"and probably does not support the fork",
 		remedy: "Update the image of these pods.",
 	}
 	dates := forkCause{
@@ -69,12 +69,12 @@ func gloasCauses(f *facts.Facts) []forkCause {
 	}
 	builders := forkCause{
 		problem: "Pools that register with relays but have no builders, and would get no bids from relays",
-		remedy: "Add builders to these pools, and set maxExecutionPaymentGwei for each builder. " +
-			"With 0, a bid that consists only of a promised payment never wins.",
+		remedy: "Add builders to these pools, and set maxExecutionPaymentGwei for each builder. If it is 0, a bid " +
+			"that consists only of a promised payment never wins.",
 	}
 	gas := forkCause{
-		problem: fmt.Sprintf("Pools whose gasLimit overrides the network's %d", scheduledGasLimit(f)),
-		remedy:  "Remove gasLimit from these pools once the fork has begun, or set it to the network's.",
+		problem: fmt.Sprintf("Pools whose gasLimit overrides the network's gas limit of %d", scheduledGasLimit(f)),
+		remedy:  "Remove gasLimit from these pools once the fork has begun, or set it to the network's gas limit.",
 	}
 	for _, n := range f.Outlook.Nodes {
 		if n.Read && n.Gloas.Epoch != f.Gloas.Epoch {

@@ -40,19 +40,22 @@ func keystoresAllowedItem(pool *fsmpb.Pool) Item {
 		Since: httpserver.Time(pool.GetKeystoresAllowedWallMs()),
 		Title: "The ban on keystores of pool " + pool.GetName() + " was lifted",
 		Text: pool.GetKeystoresAllowedBy() +
-			" changed spec.keystores from false, so secrets can leave the cluster.",
+			" changed spec.keystores to allow keystores, so secrets can leave the cluster.",
 		Action: "If that was not intended, apply the pool with keystores: false, and check the audit log. " +
 			"This item ends after a day.",
 		Command: "keysteward audit list",
 	}
 	switch {
 	case pool.GetDeleted():
-		it.Text = pool.GetKeystoresAllowedBy() + " changed spec.keystores from false. The pool was then deleted."
+		it.Text = pool.GetKeystoresAllowedBy() + " changed spec.keystores to allow keystores. " +
+			"The pool was then deleted."
 	case pool.GetSettings().GetNoKeystores():
-		it.Text = pool.GetKeystoresAllowedBy() + " changed spec.keystores from false. It is false again."
+		it.Text = pool.GetKeystoresAllowedBy() + " changed spec.keystores to allow keystores. " +
+			"It has since been set back to false."
 	default:
 		return it
 	}
-	it.Action = "Check the audit log for secrets that left the cluster in between. This item ends after a day."
+	it.Action = "Check the audit log for secrets that left the cluster while keystores were allowed. This item " +
+		"ends after a day."
 	return it
 }

@@ -57,9 +57,9 @@ func keystoreSourceItems(f *facts.Facts) []Item {
 	return []Item{{
 		Kind: SourceNotJustified, Grace: 2 * f.Epoch, Scope: scope.Cluster().AlsoFor(pods...),
 		Title: "Pods with keystores cannot attest after a restart",
-		Text: fmt.Sprintf("A beacon node has reported epoch %d as justified, "+
-			"but the chain has justified only epoch %d. A signer may have voted with the higher source, "+
-			"so the file of allocate --slashing-protection forbids attestations until the chain justifies that epoch.",
+		Text: fmt.Sprintf("A beacon node has reported epoch %d as justified, but the chain has justified only "+
+			"epoch %d. A signer may have voted with the higher epoch as its source, so the file written by "+
+			"allocate --slashing-protection forbids attestations until the chain justifies that epoch.",
 			highest, chain.Justified),
 		Action: "Do not restart pods with keystores, and never start one without that file. " +
 			"Find out which chain " + signers + ". " +

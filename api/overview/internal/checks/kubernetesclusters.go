@@ -97,8 +97,8 @@ func refusesUsersItem(k *fsmpb.KubernetesCluster) Item {
 		Command: "keysteward clouds clusters update " + arguments + " --kubeconfig FILE",
 	}
 	if h.GetCode() == clouds.CodeOtherCluster {
-		it.Text = "It is not the Kubernetes cluster that its clouds were applied to, " +
-			"so no kubeconfigs are served for it."
+		it.Text = "This is not the Kubernetes cluster that the logical clouds were applied to, so no kubeconfigs " +
+			"are served for it."
 		it.Action = "If it was rebuilt, move the clouds to it. Otherwise register the previous kubeconfig again."
 		it.Command = "keysteward clouds clusters move-clouds " + arguments
 	}

@@ -13,10 +13,17 @@ import (
 )
 
 var NoLeader = &Kind{
-	Code: "no-leader", Severity: critical, Area: wire.AreaCluster, LosesDuties: true,
-	Alert: "KeystewardNoLeader", Runbook: "no-leader",
-	When:  "the node has had no leader for 5 seconds, or since its start if no other member has one",
-	Notes: []string{"A removed node that still runs reports this item at once, with the text that it was removed."},
+	Code:        "no-leader",
+	Severity:    critical,
+	Area:        wire.AreaCluster,
+	LosesDuties: true,
+	Alert:       "KeystewardNoLeader",
+	Runbook:     "no-leader",
+	When: "the node has had no leader for 5 seconds, or has had no leader since it started while no other member " +
+		"has a leader either",
+	Notes: []string{
+		"A removed node that is still running reports this item immediately, with a message that it was removed.",
+	},
 }
 
 const (
@@ -136,7 +143,7 @@ func explainByLostDisks(f *facts.Facts, it *Item) {
 	if voters-len(lost) > voters/2 {
 		return
 	}
-	it.Text = fmt.Sprintf("%d of %d voters lost their disks, and with them the quorum: %s. %s.",
+	it.Text = fmt.Sprintf("The quorum is lost, because %d of %d voters lost their disks: %s. %s.",
 		len(lost), voters, strings.Join(lost, ", "), outageText(f))
 	it.Action = "Reattach the disks. If they are permanently lost, " + quorumRunbook
 	it.Command = "keysteward cluster recover --help"

@@ -15,9 +15,10 @@ import (
 var ClientOutdated = &Kind{
 	Code: "client-outdated", Severity: warning, Area: wire.AreaKeys,
 	Alert: "KeystewardProposalsFailing", Runbook: "blocks-are-lost",
-	When: "a pod asks with a [superseded fork version](../validators/forks.md#a-client-that-misses-a-fork), " +
-		"or attests but asks for none of " +
-		"[the messages of Gloas](../validators/forks.md#clients-that-sign-gloas-blocks-remotely)",
+	When: "a pod sends signing requests with a [superseded fork " +
+		"version](../validators/forks.md#a-client-that-misses-a-fork), or attests but never requests " +
+		"signatures for [the messages of " +
+		"Gloas](../validators/forks.md#clients-that-sign-gloas-blocks-remotely)",
 }
 
 var outdatedClients = Check{Kinds: []*Kind{ClientOutdated}, Find: outdatedItems}
@@ -49,8 +50,8 @@ func outdatedItems(f *facts.Facts) (items []Item) {
 			continue
 		}
 		for _, o := range f.Reports[m.ID].Outdated {
-			text := fmt.Sprintf("It asked for %d attestations, but for no vote on a payload. "+
-				"Such a client also loses its blocks or their fees.",
+			text := fmt.Sprintf("It requested signatures for %d attestations, but not for any payload vote. Such a "+
+				"client also loses its blocks or their fees.",
 				o.Attestations)
 			add(&fsmpb.Pod{Namespace: o.Namespace, Name: o.Pod, Uid: o.UID}, time.Time{},
 				"asks for none of the Gloas messages", text)

@@ -13,17 +13,17 @@ var (
 	DutiesUnknown = &Kind{
 		Code: "duties-unknown", Severity: warning, Area: wire.AreaKeys,
 		Alert: generalAlert, Runbook: remedyTable,
-		When: "for an epoch, a usable beacon node has not answered about duties, " +
-			"or the chain has had too few votes to end a quarantine",
+		When: "for one epoch, a usable beacon node has not answered requests about duties, or the chain has had " +
+			"too few votes to end a quarantine",
 		Notes: []string{
-			"It is also listed after two epochs without an answer about forks, finality or queued deposits.",
+			"It is also listed if forks, finality or queued deposits cannot be read for two epochs.",
 		},
 	}
 	ForkUnknown = &Kind{
 		Code: "fork-unknown", Severity: critical, Area: wire.AreaKeys,
 		Alert: "KeystewardForkUnsupported", Runbook: "a-fork-is-not-supported",
-		When: "this version does not know the chain's fork, " +
-			"or [one of the next 14 days](../validators/forks.md#later-forks)",
+		When: "this version does not support the chain's current fork, or [a fork that is due within 14 " +
+			"days](../validators/forks.md#later-forks)",
 	}
 	SlotLength = &Kind{
 		Code: "slot-length", Severity: critical, Area: wire.AreaKeys,

@@ -45,8 +45,8 @@ func unconfirmedItems(f *facts.Facts) []Item {
 	if f.GenesisKeys > 0 {
 		it.Text += " They include " + format.Plural(f.GenesisKeys, "genesis validator") +
 			", in quarantine until you confirm."
-		it.Action += " Name your own keys as seed:FIRST-LAST, " +
-			"and retire those of other teams with keysteward keys retire --force."
+		it.Action += " Specify your own keys as seed:FIRST-LAST, and retire other teams' keys with keysteward keys " +
+			"retire --force."
 	}
 	if f.GenesisKeys > 0 && f.Reports[f.Cluster.Leader].WithoutExecution {
 		it.Text += " Validators that were deposited after genesis cannot be found without an execution client."
@@ -66,8 +66,8 @@ func withoutPoolItems(f *facts.Facts) []Item {
 		Command: "keysteward keys list --pool " + shell.Join(fsm.NoPool),
 		Text: "The chain has deposits for " + format.Plural(f.KeysWithoutPool, "key") +
 			" of this seed. Until they have a pool, no named pool gets new deposits.",
-		Action: "Name their pool with keysteward keys move, " +
-			"or register their deposit data with keysteward keys generate --earlier.",
+		Action: "Assign the keys to a pool with keysteward keys move, or register their deposit data with " +
+			"keysteward keys generate --earlier.",
 	}}
 }
 

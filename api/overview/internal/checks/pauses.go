@@ -111,8 +111,8 @@ func KeyPauseItem(p *fsmpb.Pause, k *fsmpb.Key) Item {
 	case fsmpb.Pause_BLOCK_UNSPECIFIED:
 	case fsmpb.Pause_BLOCK_RETIRED_IN_POD:
 		it.Title = "A returned key may still run in its former pod"
-		it.Action = "Stop that pod, and delete its keystore. If this item remains, resume signing, " +
-			"which lifts the pause whatever its reasons. If the pod still runs, the key is slashed."
+		it.Action = "Stop that pod, and delete its keystore. If this item remains, resume signing. Resuming lifts " +
+			"the pause even if it has other reasons. If the pod still runs, the key is slashed."
 	default:
 		it.Title = "A restored key may run elsewhere"
 		it.Action = "If the key should keep running elsewhere, retire it with keysteward keys retire --force. " +

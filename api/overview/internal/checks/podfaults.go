@@ -22,8 +22,8 @@ var (
 	PodSkipsDuties = &Kind{
 		Code: "pod-skips-duties", Severity: warning, Area: wire.AreaKeys,
 		Alert: "KeystewardKeysUnserved", Runbook: "shared-keys-lack-clients",
-		When: "a pod of a shared pool " +
-			"[leaves blocks, keys or sync duties to others](../validators/shared-pools.md#results-of-a-pod)",
+		When: "a pod of a shared pool [leaves blocks, keys or sync duties to other " +
+			"pods](../validators/shared-pools.md#results-of-a-pod)",
 	}
 	VotesWrong = &Kind{
 		Code: "votes-wrong", Severity: warning, Area: wire.AreaKeys,
@@ -101,7 +101,8 @@ func faultItems(f *facts.Facts, pool string, m *fsmpb.PoolPod, r *shares.Results
 	}
 	if r.SkipsSync() {
 		add(PodSkipsDuties, "skips sync committee duties",
-			fmt.Sprintf("For %d epochs, only other pods asked for the sync committee messages of some of its keys.",
+			fmt.Sprintf("For %d epochs, it has not requested sync committee signatures for some of its keys, "+
+				"although other pods have.",
 				r.SkippedSync),
 			"Read the log of its validator client, and repair or restart it.")
 	}
@@ -131,16 +132,16 @@ func lostBlockItem(p *fsmpb.Pod, r *shares.Results) Item {
 	it.Text = fmt.Sprintf("The chain lacks the block or the payload of %s signed for this pod, the last in slot %d.",
 		format.Plural(r.Lost.Count, "proposal"), r.Lost.LastSlot)
 	if r.GoesLast {
-		it.Text += " Another pod with the same key now gets priority, " +
-			"unless it asks more than 500 ms later or also loses a block."
+		it.Text += " Another pod with the same key now gets priority, unless its request arrives more than 500 ms " +
+			"later or it also loses a block."
 	}
 	if r.Lost.Count > 1 {
 		it.Title = it.Object + " loses blocks"
-		it.Text += " The fault remains after this item ends, until a block of the pod reaches the chain, " +
-			"or the pod is paused or replaced."
+		it.Text += " The pod stays marked as faulty after this item ends, until one of its blocks reaches the " +
+			"chain or the pod is paused or replaced."
 	}
-	it.Action = "Check that its beacon node is synced and has peers, and that its builder delivers. " +
-		"Pause the pod until then, if the pool's other pods have no fault."
+	it.Action = "Check that its beacon node is synced and has peers, and that its builder delivers payloads. If " +
+		"the pool's other pods have no fault, pause this pod until it is repaired."
 	it.Command = "keysteward pause --pod " + shell.Join(it.Object) + " --reason 'loses blocks'"
 	return it
 }

@@ -35,7 +35,8 @@ var (
 		Alert: "KeystewardProposalsFailing", Runbook: "blocks-are-lost",
 		When: "a pool lost three blocks or payloads within an hour, or two in a row",
 		Notes: []string{
-			"Five good blocks in a row end the item. At the next loss, all losses of the hour count again.",
+			"The item ends after five successful blocks in a row. If another block or payload is lost, all losses " +
+				"of the last hour count again.",
 		},
 	}
 )
@@ -53,7 +54,8 @@ const (
 	adviceCheckForkSupport = "Check that the validator client runs, " +
 		"and that its version can sign this fork's blocks remotely (docs/validators/forks.md)."
 	adviceCheckLogs       = "Read the logs of the validator client and its beacon node for that slot."
-	adviceCheckPublishing = "Check that the beacon node is synced and has peers, and that the builder delivers."
+	adviceCheckPublishing = "Check that the beacon node is synced and has peers, " +
+		"and that the builder delivers payloads."
 )
 
 // reasonsWithoutItem has the reasons for which a failed proposal is counted, but raises no item. A
@@ -78,7 +80,10 @@ var proposalTexts = map[wire.MissReason]struct{ why, action string }{
 	wire.MissReasonChain: {
 		"The chain also lacks all votes of that slot", "Compare your beacon node with a block explorer.",
 	},
-	wire.MissReasonBuilder: {"Its builder did not deliver it", "Stop trusting that builder's promises of payment."},
+	wire.MissReasonBuilder: {
+		"Its builder did not deliver it",
+		"Stop trusting payments that this builder only promises: lower its maxExecutionPaymentGwei.",
+	},
 	wire.MissReasonUnknown: {"The reason is unknown", adviceCheckLogs},
 }
 

@@ -18,14 +18,14 @@ var (
 	MemberKEK = &Kind{
 		Code: "member-kek", Severity: warning, Area: wire.AreaCluster,
 		Alert: "KeystewardSealed", Runbook: "nodes-are-sealed",
-		When: "for 30 seconds, an unsealed member has had an unavailable key-encryption key, " +
-			"or none that would unseal it again",
+		When: "for 30 seconds, an unsealed member has had an unavailable key-encryption key, or no key that would " +
+			"unseal it after a restart",
 	}
 	CertificateAuthority = &Kind{
 		Code: "certificate-authority", Severity: critical, Area: wire.AreaCluster,
 		Alert: generalAlert, Runbook: "a-certificate-authority-is-unsuitable",
-		When: "a member's CAs are unsuitable: " +
-			"a caller's certificate would be accepted as a member's, or a key usage is missing",
+		When: "a member's CAs are unsuitable: a client certificate would be accepted as a member certificate, or a " +
+			"key usage is missing",
 	}
 	MemberNetwork = &Kind{
 		Code: "member-network", Severity: critical, Area: wire.AreaCluster,
@@ -45,7 +45,8 @@ var (
 	MemberPeers = &Kind{
 		Code: "member-peers", Severity: warning, Area: wire.AreaCluster,
 		Alert: generalAlert, Runbook: remedyTable,
-		When: "the cluster has several members, but one member's `--peers` and their series name no other member",
+		When: "the cluster has several members, but one member finds none of the others in its `--peers` or among " +
+			"the names that continue their numbering",
 	}
 	MemberDisk = &Kind{
 		Code: "member-disk", Severity: warning, Area: wire.AreaCluster,
@@ -123,9 +124,9 @@ func readinessItem(m wire.MemberFigures, name, detail string) Item {
 			Kind:   CertificateAuthority,
 			Object: m.ID,
 			Title:  m.Name + " has an unsuitable certificate authority",
-			Text:   withReason("A new cluster would refuse its TLS files", detail),
-			Action: "Replace the files as docs/runbook.md#a-certificate-authority-is-unsuitable " +
-				"describes. The node reloads them.",
+			Text:   withReason("Its TLS files would be rejected when a new cluster is created", detail),
+			Action: "Replace the files as described in docs/runbook.md#a-certificate-authority-is-unsuitable. The " +
+				"node reloads them.",
 		}
 	case node.NetworkCheck:
 		return Item{

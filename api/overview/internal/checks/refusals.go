@@ -27,18 +27,18 @@ var (
 			"It is listed after a minute for `clock-differs`, `late-request`, `unauthenticated`, " +
 				"`unknown-key`, `no-share`, and for limits other than `--rate-limit`.",
 			"It ends two epochs after the last refusal, or after a minute for `no-share`.",
-			"Refusals that an unconfirmed restore causes raise no item.",
+			"Refusals caused by an unconfirmed restore raise no item.",
 		},
 	}
 	FeeRecipient = &Kind{
 		Code: "fee-recipient", Severity: critical, Area: wire.AreaKeys,
 		Alert: generalAlert, Runbook: "fees-go-to-another-address",
-		When: "within the last 15 minutes, a pod has asked for a signature with a [fee " +
-			"recipient](../validators/pools.md#fee-recipient) that differs from its pool's, " +
-			"and has not used the right one since",
+		When: "within the last 15 minutes, a pod has requested a signature with a [fee " +
+			"recipient](../validators/pools.md#fee-recipient) other than its pool's, and has not used the " +
+			"correct address since",
 		Notes: []string{
 			"A pod of a shared pool has one epoch to correct it.",
-			"In the two epochs after the address changes, this raises only `signing-failed`.",
+			"For two epochs after the pool's address changes, a wrong fee recipient raises only `signing-failed`.",
 		},
 	}
 	AttestationRefused = &Kind{
@@ -67,8 +67,8 @@ func refusalItems(f *facts.Facts) (items []Item) {
 		it.Reason = r.Reason
 		it.Title = it.Object + " gets no signatures: " + r.Reason
 		it.Text = withReason("The remote signer refused "+format.Plural(int(r.Count), "request"), r.Detail)
-		it.Action = "Check the validator client's network, clock and credentials. " +
-			"These duties are missed, unless another pod does them."
+		it.Action = "Check the validator client's network, clock and credentials. These duties are missed, unless " +
+			"another pod performs them."
 		if strings.Contains(r.Detail, podtoken.ErrRefused.Error()+": expired") {
 			it.Action = "Check that the pod's kubelet reaches Kubernetes. " +
 				"The pod signs again without a restart once its token is renewed."
@@ -87,8 +87,8 @@ func refusalItems(f *facts.Facts) (items []Item) {
 		} else if reason == signerreason.FeeRecipient {
 			it.Kind = FeeRecipient
 			it.Title = it.Object + " does not use its pool's fee recipient"
-			it.Action = "Correct the validator client's fee recipient. " +
-				"Until then, the fees of its blocks go to the wrong address, or from Gloas on are lost."
+			it.Action = "Correct the validator client's fee recipient. Until then, the fees of its blocks go to " +
+				"the wrong address. After the Gloas fork, they are lost instead."
 		}
 		pool, _ := shares.PoolOfPod(f.View, &fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod, Uid: r.PodUID})
 		if reason == signerreason.FeeRecipient && fsm.FeeRecipientReverted(f.View.Pool(pool)) {
@@ -196,16 +196,17 @@ func adviceOnSyncing(f *facts.Facts) string {
 	for _, r := range f.Signers() {
 		for _, v := range r.Views {
 			if v.Against {
-				return " Beacon node " + v.Host + " disputed the attestations before it stopped answering, " +
-					"and counts against them until it agrees again. Start it and its execution client, " +
-					"and wait until they have caught up. If its logs show that it rejected no block, " +
+				return " Beacon node " + v.Host + " disputed the attestations before it stopped answering. It " +
+					"counts as a vote against signing until it agrees again. Start it and its execution " +
+					"client, and wait until they have caught up. If its logs show that it rejected no block, " +
 					"you can instead replace it in --beacon-api, and restart the members one by one."
 			}
 			if v.State == beacon.ViewSyncing {
-				return " Beacon node " + v.Host + " counts against the attestations while it or its execution client " +
-					"is syncing, because a node that rejects an invalid chain looks the same. " +
-					"Wait until it has caught up. If its logs show that it rejects no block, " +
-					"you can instead replace it in --beacon-api, and restart the members one by one."
+				return " Beacon node " + v.Host + " counts as a vote against signing while it or its execution " +
+					"client is syncing, because a syncing node cannot be distinguished from a node that " +
+					"rejects an invalid chain. Wait until it has caught up. If its logs show that it rejects " +
+					"no block, you can instead replace it in --beacon-api, and restart the members one by " +
+					"one."
 			}
 		}
 	}

@@ -16,7 +16,8 @@ import (
 var NetworkReset = &Kind{
 	Code: "network-reset", Severity: critical, Area: wire.AreaCluster,
 	Alert: generalAlert, Runbook: "the-network-was-reset",
-	When: "a beacon node of a custom network has the cluster's root and fork version, but a different genesis time",
+	When: "a beacon node of a custom network has the cluster's genesis validators root and fork version, but a " +
+		"different genesis time",
 }
 
 // resetDelay is how long a reset of the network (a new genesis) can have effects before the members
@@ -63,7 +64,7 @@ func resetItems(f *facts.Facts) []Item {
 		it.Scope = scope.Everyone()
 	}
 	if stops {
-		it.Text += " A member does not sign, pay or assign keys if all its beacon nodes differ."
+		it.Text += " A member does not sign, pay or assign keys if all its beacon nodes have a different genesis time."
 	} else {
 		it.Text += " Such a beacon node is not used."
 	}

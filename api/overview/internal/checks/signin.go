@@ -52,16 +52,16 @@ var signInCauses = []signInCause{
 		action: "Check the members' clocks, their route to the provider's keys, and --oidc-issuer.",
 	},
 	{
-		cause: signinhealth.UserInfoFails, title: "the identity provider's UserInfo fails",
+		cause: signinhealth.UserInfoFails, title: "the identity provider's UserInfo endpoint fails",
 		action: "Repair that endpoint or the members' route to it, " +
 			"or configure the provider to include email addresses and groups in its ID tokens.",
 	},
 	{
 		cause: signinhealth.AddressSuspended, title: "an email address is suspended, " +
 			"and the identity provider returns no addresses",
-		action: "Repair the provider's UserInfo, and sign in once. If it never works, " +
-			"replace each suspended address: run keysteward people suspend --subject SUBJECT, " +
-			"then keysteward people resume ADDRESS.",
+		action: "Repair the provider's UserInfo endpoint, and sign in once. If the endpoint cannot be repaired, " +
+			"suspend each person by subject instead of by address: run keysteward people suspend --subject " +
+			"SUBJECT, then keysteward people resume ADDRESS.",
 		command: "keysteward people list",
 	},
 }

@@ -47,8 +47,8 @@ func slashedItems(f *facts.Facts) (items []Item) {
 	return items
 }
 
-const frontRunAction = "Another party had the key's secret, and probably has the seed. " +
-	"Find out who that is before you pay for more keys of this seed."
+const frontRunAction = "Another party had the secret key, and probably has the seed. Identify that party before " +
+	"you pay for more keys of this seed."
 
 var retiredKeys = Check{Kinds: []*Kind{ValidatorSlashed, KeyFrontRun}, Find: retirementItems}
 

@@ -15,13 +15,14 @@ import (
 var SourceNotJustified = &Kind{
 	Code: "source-not-justified", Severity: critical, Area: wire.AreaKeys, LosesDuties: true,
 	Alert: generalAlert, Runbook: "keys-wait-for-the-chain",
-	When: "for two epochs the chain has stayed below the " +
-		"[source that moved or restored keys need](../validators/validators.md#when-the-chain-does-not-justify), " +
-		"or below the [source in new files for keystores](../validators/validators.md#in-the-file-for-keystores)",
+	When: "for two epochs, the chain's justified epoch has been lower than the [source epoch that moved or " +
+		"restored keys need](../validators/validators.md#when-the-chain-does-not-justify), or lower than the " +
+		"[source epoch in new slashing protection files for " +
+		"keystores](../validators/validators.md#in-the-file-for-keystores)",
 	Notes: []string{
-		"There is one item for each pool. It [stands for](#items-and-their-causes) the items about a pod or pool " +
-			"only if all keys of that pod or pool wait.",
-		"A separate item covers all pods with keystores, and stands for no other item.",
+		"There is one item for each pool. It [replaces](#items-and-their-causes) the other items about a pod or " +
+			"pool only if all keys of that pod or pool are waiting.",
+		"A separate item covers all pods with keystores, and does not replace any other item.",
 	},
 }
 

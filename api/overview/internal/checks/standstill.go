@@ -12,8 +12,8 @@ import (
 var ChainWithoutBlocks = &Kind{
 	Code: "chain-without-blocks", Severity: warning, Area: wire.AreaKeys,
 	Alert: generalAlert, Runbook: "the-chain-has-no-blocks",
-	When: "a custom network has no blocks an epoch after genesis, " +
-		"or has no recent blocks while keys wait for a check or because of a restore",
+	When: "a custom network has no blocks one epoch after genesis, or has no recent blocks while keys are waiting " +
+		"for the activity check or after a restore",
 }
 
 // epochsAfterRestore is how long the remote signer may still refuse duties after a restore was
@@ -39,9 +39,9 @@ func standstillItems(f *facts.Facts) []Item {
 	it := Item{
 		Kind: ChainWithoutBlocks, Scope: scope.Everyone(), Title: "The chain has no blocks",
 		Text: withReason("Genesis was at "+f.Genesis.UTC().Format(ForkTimeLayout), f.Standstill.String()),
-		Action: "Check that the validators of the genesis state run, " +
-			"and that the beacon node has peers and an execution client. A client that now " +
-			"imports the file of allocate --slashing-protection cannot attest: see the runbook.",
+		Action: "Check that the genesis validators are running, and that the beacon node has peers and an " +
+			"execution client. A validator client cannot attest if it imports a file that allocate " +
+			"--slashing-protection writes now: see the runbook.",
 	}
 	switch {
 	case f.View.RestoreOpen():
@@ -49,7 +49,7 @@ func standstillItems(f *facts.Facts) []Item {
 		it.Action = adviceCompareNodes + "run keysteward restore confirm with --without-chain-check."
 	case f.UncheckedKeys > 0:
 		it.Text = withReason(
-			"The check for activity of "+format.Plural(f.UncheckedKeys, "key")+" in quarantine cannot end",
+			"Cannot finish the activity check for "+format.Plural(f.UncheckedKeys, "key")+" in quarantine",
 			f.Standstill.String())
 		it.Action = adviceCompareNodes + "repeat keysteward keys confirm-stopped with --without-chain-check."
 	case f.Standstill.Head > 0:

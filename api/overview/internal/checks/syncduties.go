@@ -13,8 +13,8 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-const adviceCheckSyncClient = "Check the validator client's log, " +
-	"and that its beacon node has peers and gets blocks in time."
+const adviceCheckSyncClient = "Read the validator client's log, " +
+	"and check that its beacon node has peers and gets blocks in time."
 
 // ReasonSync marks the item about missed sync committee duties.
 const ReasonSync = "sync"

@@ -42,7 +42,7 @@ func reviewItems(f *facts.Facts) []Item {
 	}
 	text := o.consequence(f.At) + " New pods get no keys from " + strings.Join(o.failures, ", ") + "."
 	if len(o.withoutKeys) > 0 {
-		text += " Tokens that were not reviewed earlier already get no signatures from " +
+		text += " Pods whose tokens were not reviewed earlier already get no signatures from " +
 			strings.Join(o.withoutKeys, ", ") +
 			", because Kubernetes' public keys are not available there."
 	}

@@ -19,8 +19,8 @@ var (
 	MemberUndialable = &Kind{
 		Code: "member-undialable", Severity: warning, Area: wire.AreaCluster,
 		Alert: "KeystewardMemberUndialable", Runbook: "a-member-cannot-be-dialed",
-		When: "a member can connect to another one but not the reverse, " +
-			"or two running voters have not reached each other for 30 seconds",
+		When: "connections between two members work in only one direction, or two running voters have not reached " +
+			"each other for 30 seconds",
 	}
 )
 
@@ -100,7 +100,7 @@ func undialableItem(m wire.MemberFigures, by []string) Item {
 		Command: clusterStatusCommand,
 		Text: "Connections to it fail from " + strings.Join(by, ", ") + ", although it runs. Members must connect to " +
 			"each other to elect a leader, to replicate and to sign.",
-		Action: "Check the firewalls and network policies for its Raft port, " +
-			"and the address and certificate of its name.",
+		Action: "Check the firewalls and network policies for its Raft port. Also check the address that its name " +
+			"resolves to, and its certificate.",
 	}
 }

@@ -39,7 +39,7 @@ func waitingPodItem(r *fsmpb.Request) Item {
 	it.Command = depositsListCommand
 	if r.GetBlocked() {
 		it.Text = "An earlier pod of this name may still sign with its keys."
-		it.Action = "Check what the quarantine of those keys is waiting for."
+		it.Action = "Check why those keys are still in quarantine."
 		it.Command = "keysteward assignments"
 	}
 	return it

@@ -79,13 +79,17 @@ func gloasNotes(f *facts.Facts, items *checks.List, c *access.Caller) (notes []s
 	if len(pods) > 0 {
 		notes = append(notes,
 			"Pods whose validator client's fork schedule cannot be read: "+checks.FirstNames(pods)+
-				". Make sure that the client's release notes name Gloas on "+
+				". Make sure that the client's release notes list the Gloas fork at "+
 				f.Gloas.At.Format(checks.ForkTimeLayout)+".")
 	}
 	coveredByItem := items.First(checks.ForkUnprepared) != nil
 	if !coveredByItem && !c.Limited() {
-		notes = append(notes,
-			"Part of the checklist for Gloas in docs/validators/forks.md is unchecked. "+checks.UncheckedForGloas(f))
+		notes = append(
+			notes,
+			"Keysteward cannot verify the whole Gloas checklist in docs/validators/forks.md. "+checks.UncheckedForGloas(
+				f,
+			),
+		)
 	}
 	return notes
 }

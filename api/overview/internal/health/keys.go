@@ -17,11 +17,11 @@ import (
 
 // unusedKeys has the health of the keys that no pod may use.
 var unusedKeys = map[fsmpb.KeyState]wire.Health{
-	fsmpb.KeyState_KEY_STATE_GENERATED:  {State: wire.HealthStateWaiting, Reason: "It waits for its deposit."},
+	fsmpb.KeyState_KEY_STATE_GENERATED:  {State: wire.HealthStateWaiting, Reason: "It is waiting for its deposit."},
 	fsmpb.KeyState_KEY_STATE_DEPOSITING: {State: wire.HealthStateWaiting, Reason: "Its deposit is not finalized yet."},
 	fsmpb.KeyState_KEY_STATE_OFFERED: {
 		State:  wire.HealthStateWaiting,
-		Reason: "It waits for another party's deposit.",
+		Reason: "It is waiting for another party's deposit.",
 	},
 	fsmpb.KeyState_KEY_STATE_FREE:    {State: wire.HealthStateIdle, Reason: "It is free: no pod has it."},
 	fsmpb.KeyState_KEY_STATE_RESTING: {State: wire.HealthStateIdle, Reason: "It is in quarantine."},

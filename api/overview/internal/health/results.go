@@ -67,7 +67,7 @@ func (e *Evaluator) whyUnknown(r facts.KeyResults) string {
 	switch {
 	case r.Count[facts.OutcomeUnseen] == 0:
 		return outcomeSentence(r, facts.OutcomeNeverSigned) +
-			" The cluster sees no duties on the chain, so it cannot tell whether any are missed."
+			" The cluster cannot read duties from the chain, so it cannot detect missed duties."
 	case e.StateLags:
 		return notCaughtUp
 	case e.ReadsChain():

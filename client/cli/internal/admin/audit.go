@@ -40,7 +40,8 @@ func AuditCommand(a *kit.App, keyOfFlag keyResolver) *cobra.Command {
 	list.Example = "  keysteward audit list --last 20\n  keysteward audit list --object staking/validator-0"
 	flags := list.Flags()
 	flags.StringVar(&l.filter.Action, "action", "",
-		"show only this action, such as key.disclose, or a prefix that ends in a dot, such as key.")
+		"show only this action, such as key.disclose, or all actions with a prefix that ends in a dot, such as "+
+			"\"key.\"")
 	flags.StringVar(&l.filter.Caller, "caller", "", "show only actions of the caller with this name")
 	flags.StringVar(&l.filter.Object, "object", "",
 		"show only actions on this object, such as default/validator-0 or a public key")

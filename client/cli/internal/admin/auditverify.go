@@ -32,26 +32,29 @@ func auditVerifyCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify",
 		Short: "Verify the audit hash chain",
-		Long: `Verify the audit hash chain. The command reads all audit records that the cluster keeps and
-recomputes their hashes locally. The exit code is 0 only if the chain is intact.
+		Long: `Verify the audit hash chain. The command reads all audit records that the
+cluster keeps and recomputes their hashes locally. The exit code is 0 only if
+the chain is intact.
 
-The last line is the head: SEQ:HASH of the newest record. Save it where no node can write,
-and pass it as --head next time. Nothing else detects a chain that was rewritten as a whole,
-or truncated. If the cluster no longer keeps that record, verification fails unless a file
-contains it. The line before the head says since when the log is complete.
+The last line is the head: SEQ:HASH of the newest record. Save it where no node
+can write, and pass it as --head next time. Only a saved head detects a chain
+that was completely rewritten or truncated. If the cluster no longer keeps that
+record, verification fails unless a file contains it. The line before the head
+shows the time from which the log is complete.
 
---file verifies files that a node wrote with --audit-file, the oldest first, and compares
-them with the cluster. Verification fails if files are empty, begin after the cluster's
-oldest record, have gaps (--allow-gaps accepts these), or end before its newest record. At
-their end, the files may lack --max-lag records, and the records of the last 5 seconds (by
-the clocks of this machine and the leader). Without --server or --context only the files are
-verified; a missing end is then detected only by a saved --head. Exact repetitions of
-records are accepted.
+--file verifies files that a node wrote with --audit-file, the oldest first, and
+compares them with the cluster. Verification fails if files are empty, begin
+after the cluster's oldest record, have gaps (--allow-gaps accepts these), or
+end before its newest record. The files may lag behind the cluster by --max-lag
+records, and by the records of the last 5 seconds (measured by the clocks of
+this machine and the leader). Without --server or --context only the files are
+verified; missing records at their end are then detected only with a saved
+--head. Exact duplicates of records are accepted.
 
-A restore discards the cluster's records after the backup, and is shown as a note. Audit
-files keep those records, so give the files from before and after the restore, or the
-discarded records count as a gap. A --head that the restore discarded can be verified only
-with these files.
+A restore discards the cluster's records after the backup, and is shown as a
+note. Audit files keep those records, so give the files from before and after
+the restore, or the discarded records count as a gap. A --head that the restore
+discarded can be verified only with these files.
 
 ` + kit.ExitHelp,
 		Example: `  keysteward audit verify
@@ -69,9 +72,11 @@ with these files.
 	cmd.Flags().StringArrayVar(&f.files, "file", nil, "audit file of a node; repeat for several, the oldest first")
 	cmd.Flags().StringSliceVar(&f.heads, "head", nil, "SEQ:HASH from an earlier verification")
 	cmd.Flags().BoolVar(&f.allowGaps, "allow-gaps", false,
-		"accept files that lack their first records or those that a restore discarded, or that have recorded gaps")
+		"accept gaps in the files: missing first records, records that a restore discarded, and gaps that a node "+
+			"recorded")
 	cmd.Flags().Uint64Var(&f.maxLag, "max-lag", 0,
-		"number of records by which the files may lag behind the cluster, as periodic copies do")
+		"maximum number of records by which the files may lag behind the cluster, for files that are copied "+
+			"periodically")
 	_ = cmd.MarkFlagFilename("file")
 	return cmd
 }
@@ -150,7 +155,7 @@ func auditVerifyTable(g *kit.Grid, r *auditverify.Report, verified bool) {
 			format.Plural(r.Records, "record"), r.Anchor.Seq+1, r.Head.Seq)
 	}
 	if r.FileRecords > 0 {
-		text := fmt.Sprintf("%s of files verified, from %d to %d",
+		text := fmt.Sprintf("%s verified in the files, from %d to %d",
 			format.Plural(r.FileRecords, "record"), r.FileFirst, r.FileLast)
 		if r.Records >= 0 {
 			text += fmt.Sprintf("; the cluster's newest is %d", r.Head.Seq)

@@ -49,8 +49,8 @@ places. Names, counts and public keys are readable in the file.
 	}
 	f.AddTo(cmd, 0)
 	cmd.Flags().StringVarP(&f.out, "output", "o", "",
-		"output file, replaced if it exists; -: standard output (default: "+
-			"a name from cluster and time, in this folder)")
+		"output file, replaced if it exists; -: standard output (default: a file in the current folder, named "+
+			"after the cluster and the time)")
 	cmd.Flags().BoolVar(&f.stale, "stale", false, "download from any member, which may lack recent changes")
 	kit.RenameToOut(cmd, "output")
 	kit.AllowStdout(cmd, "-")

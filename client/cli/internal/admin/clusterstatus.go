@@ -42,12 +42,13 @@ STATE is "ready" for a healthy member, else one or more of:
   disk-full    its free space is below --min-free-disk
   disk-hangs   its disk does not answer
   lagging      it lacks more than ` + strconv.Itoa(laggingEntries) + ` log entries
-  not-ready    a line below has the reason
+  not-ready    the reason is shown below the table
 
-AGE is the time since the leader last heard from the member, so it says how old STATE and
-LAG are. If a follower answers this command, AGE is the time since that follower heard from
-a leader. The lines below the table come from each member directly. --output wide adds the
-lines that report no problem: free disk space, and a complete deposit index.
+AGE is the time since the leader last heard from the member, and therefore the
+age of STATE and LAG. If a follower answers this command, AGE is the time since
+that follower heard from a leader. The lines below the table come from each
+member directly. --output wide adds the lines that report no problem: free disk
+space, and a complete deposit index.
 
 ` + kit.ExitHelp
 	return kit.Group("cluster", "Manage cluster members",
@@ -263,7 +264,7 @@ func settingsNotes(g *kit.Grid, cluster wire.Cluster) {
 	}
 	for _, node := range cluster.Nodes {
 		if differ && node.Terms != "" {
-			g.Note("%s has different deposit settings: %s", node.ID, node.Terms)
+			g.Note("members have different deposit settings; %s has: %s", node.ID, node.Terms)
 		}
 	}
 }

@@ -72,8 +72,8 @@ or the name of the release.
 		"replace a context that has different servers or, with --sso, different credentials")
 	cmd.Flags().BoolVar(&f.sso, "sso", false, "sign in with your company's account, to get your own kubeconfigs")
 	cmd.Flags().StringVar(&f.preferredCloud, "prefer-cloud", "",
-		"with --sso: PROJECT/CLOUD whose groups to keep if your "+
-			"groups do not all fit into a session (default: unchanged)")
+		"with --sso: PROJECT/CLOUD whose groups take priority if you have too many groups for one session "+
+			"(default: unchanged)")
 	f.browser.AddTo(cmd)
 	f.addKubernetesFlags(cmd)
 	return cmd
@@ -131,8 +131,8 @@ func (f *loginFlags) run(cmd *cobra.Command, a *kit.App, args []string) error {
 func (f *loginFlags) target(cmd *cobra.Command, a *kit.App, name string) (string, error) {
 	switch {
 	case strings.HasPrefix(name, "kst_"):
-		return "", kit.Usagef("this is a token, not a context name: give it at the prompt. Revoke this one, " +
-			"because others can read command lines")
+		return "", kit.Usagef("this is a token, not a context name: enter tokens at the prompt. Revoke this token, " +
+			"because other users can read command lines")
 	case strings.Contains(name, "://"):
 		return "", kit.Usagef("this is a URL, not a context name: give it as --server")
 	}

@@ -15,11 +15,11 @@ func LogoutCommand(a *kit.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "logout [CONTEXT]",
 		Short: "Remove the credentials from a context",
-		Long: `Remove the credentials from CONTEXT, or from the current context, and delete the token that
-login stored. Your own token and certificate files are kept, and the context keeps its
-servers for the next keysteward login. A context from login --kubernetes is deleted, because
-it needs no credentials. After login --sso, the session and the tokens that kubectl got with
-it are deleted.
+		Long: `Remove the credentials from CONTEXT, or from the current context, and delete the
+token that login stored. Your own token and certificate files are kept, and the
+context keeps its servers for the next keysteward login. A context from login
+--kubernetes is deleted, because it needs no credentials. After login --sso, the
+command deletes the session and the tokens that kubectl obtained with it.
 
 The command needs no server and revokes nothing: see keysteward tokens revoke.`,
 		Args: kit.OptionalArgument("context"),

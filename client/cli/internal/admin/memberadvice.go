@@ -35,8 +35,8 @@ func (f *memberFlags) adviseAfterJoin(ctx context.Context, cmd *cobra.Command, c
 	}
 	cluster, member, err := f.lookUpMember(ctx, c, id)
 	if member.ID == "" {
-		advise(cmd, "Cannot list the members (%v). Set --peers on all of them to the "+
-			"addresses in keysteward cluster status, and check that none is sealed.", err)
+		advise(cmd, "Cannot list the members (%v). Set --peers on all members to the addresses in keysteward "+
+			"cluster status, and check that no member is sealed.", err)
 		return
 	}
 	if member.API != "" {
@@ -107,8 +107,8 @@ func (f *memberFlags) adviseAfterRemoval(
 	adviseOnUnusedTPMs(ctx, cmd, c, id)
 	cluster.Nodes = slices.DeleteFunc(cluster.Nodes, func(n wire.Node) bool { return n.ID == id })
 	if !cluster.StatefulSet {
-		advise(cmd, "To retire the machine of %s, disable its service before you delete its data folder: "+
-			"with an empty folder, it can join again.", id)
+		advise(cmd, "To retire the machine of %s, disable its service before you delete its data folder: with an "+
+			"empty folder, the node can join the cluster again.", id)
 		names := kit.Each(cluster.Nodes, nameOfMember)
 		slices.Sort(names)
 		advise(cmd, "If pods use the remote signer, set --signer of every signer-proxy to the remaining members: "+

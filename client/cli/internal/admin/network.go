@@ -85,7 +85,7 @@ func (f *networkFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cl
 		if err != nil {
 			return err
 		}
-		warning := "The data belongs to " + networkText(cluster.Network) +
+		warning := "The cluster's data belongs to " + networkText(cluster.Network) +
 			". Keys that were paid for there have no stake on another network."
 		if wanted.GenesisTime != 0 {
 			warning += " " + historiesKeptWarning + "."
@@ -102,7 +102,7 @@ func (f *networkFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	if err != nil {
 		return err
 	}
-	f.Done(cmd, kit.Fields{"network": known}, "the data now belongs to %s", networkText(known))
+	f.Done(cmd, kit.Fields{"network": known}, "the cluster's data now belongs to %s", networkText(known))
 	if wanted.GenesisTime != 0 {
 		kit.Warn(cmd, historiesKeptWarning+". Restart the members that keysteward status names")
 	}

@@ -60,24 +60,25 @@ func suspendCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "suspend [ADDRESS]",
 		Short: "Suspend a person everywhere",
-		Long: `Suspend a person everywhere. All of the person's sessions are rejected, whatever their role,
-and their service accounts are deleted in all Kubernetes clusters. A restore keeps the
-suspension.
+		Long: `Suspend a person everywhere. All of the person's sessions are rejected, whatever
+their role, and their service accounts are deleted in all Kubernetes clusters. A
+restore keeps the suspension.
 
-Every OIDC subject that has used the address also loses its logical clouds, even under
-another address. It keeps its role there, so also suspend the --subject of anybody whose
-role is not user.
+Every OIDC subject that has used the address also loses access to its logical
+clouds, even under another address. The subject keeps its role under another
+address. If the person has a role other than user, also suspend their --subject.
 
-If the OIDC provider supplies no email addresses, give --subject instead. Suspending a new
-address is then refused, because it could keep everybody from signing in.
+If the OIDC provider supplies no email addresses, give --subject instead.
+Suspending a new address is then refused, because it could keep everybody from
+signing in.
 
-The command fails if a cluster has not confirmed the deletion, or if there is evidence that
-the person still has access. The suspension is stored even then. Repeat the command to check
-again.
+The command fails if a cluster has not confirmed the deletion, or if there is
+evidence that the person still has access. The suspension is stored even then.
+Repeat the command to check again.
 
-Access tokens, certificates and downloaded kubeconfigs stay valid. The command lists the
-tokens that have the person's name or were created under it, and says how to list their
-downloads.
+Access tokens, certificates and downloaded kubeconfigs stay valid. The command
+lists the tokens that have the person's name or were created under it, and says
+how to list their downloads.
 
 ` + kit.ExitHelp,
 		Example: `  keysteward people suspend alice@example.org --reason "lost laptop"`,
@@ -112,8 +113,9 @@ func (f *personFlags) suspend(ctx context.Context, cmd *cobra.Command, c *client
 	kit.SetResult(cmd, fields)
 	f.printRemainingAccess(cmd, result)
 	if len(result.Suspension.Subjects) > 1 {
-		kit.Warn(cmd, "several subjects have used this address, and all of them lose their clouds: "+
-			"if one belongs to another person, suspend only the intended --subject, then resume the address")
+		kit.Warn(cmd, "several OIDC subjects have used this address, and all of them lose access to their clouds. "+
+			"If a subject belongs to another person, suspend only the intended --subject, then resume the "+
+			"address")
 	}
 	who := personText(result.Suspension)
 	if len(result.Subjects) > 0 {
@@ -145,7 +147,7 @@ func (f *personFlags) printRemainingAccess(cmd *cobra.Command, result wire.Suspe
 		if !slices.Contains(result.Suspension.Subjects, subject) {
 			kept = "access to clouds and any role"
 		}
-		note("to end " + kept + " under another address too: keysteward people suspend " +
+		note("to end " + kept + " under another address too, run: keysteward people suspend " +
 			shell.Word(subjectPrefix+subject))
 	}
 }

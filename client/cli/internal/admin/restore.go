@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -38,27 +39,31 @@ func confirmRestoreCommand(a *kit.App) *cobra.Command {
 		Short: "Confirm a restore and resume operation",
 		Long: `Confirm a restore and resume operation.
 
-Use this command when keysteward restore status names it as the next step. A restored
-cluster does not know what happened after the backup: a pod may hold a key that the backup
-lists as free. Until you confirm, no key is allocated, no deposit is signed, and no logical
-cloud changes.
+Use this command when keysteward restore status names it as the next step. A
+restored cluster does not know what happened after the backup: a pod may hold a
+key that the backup lists as free. Until you confirm, no key is allocated, no
+deposit is signed, and no logical cloud changes.
 
-WARNING: a key that signs in two places is slashed. The backup can also bring back orders
-for deposits that you have withdrawn or corrected since, and fee recipients that you have
-replaced. Never run this command in a rehearsal, even if it would fail.
+WARNING: a key that signs in two places is slashed. The backup can also bring
+back deposit orders that you have since canceled or corrected, and fee
+recipients that you have replaced. Never run this command in a rehearsal, even
+if it would fail.
 
 Steps:
- 1. If this cluster replaces a lost one, stop the lost cluster permanently. A cluster without
-    validators then needs only this command, without flags.
- 2. Permanently stop every validator with a keystore that keysteward assignments does not
-    list for its pod. Pods of the remote signer and of shared pools keep running.
- 3. Run this command with --validators-stopped, which confirms steps 1 and 2. Add --wait to
-    wait for the cluster's own checks, and --hold-deposits to pay nothing new until
-    keysteward deposits resume. If you changed a pool's fee recipient after the backup, add
-    --keep-fee-recipients. Without it, the pool returns to the backup's address, which is
-    what you want after an attack.
- 4. Follow keysteward restore status. The remote signer works again now; keystores and
-    exports wait for the servers' --rest-after-proof.
+ 1. If this cluster replaces a lost one, stop the lost cluster permanently. A
+    cluster without validators then needs only this command, without flags.
+ 2. Permanently stop every validator with a keystore that keysteward assignments
+    does not list for its pod. Pods of the remote signer and of shared pools
+    keep running.
+ 3. Run this command with --validators-stopped, which confirms steps 1 and 2.
+    Add --wait to wait for the cluster's own checks, and --hold-deposits to hold
+    new deposits until you run keysteward deposits resume. If you changed a
+    pool's fee recipient after the backup, add --keep-fee-recipients. Without
+    it, the pool returns to the backup's address, which is what you want after
+    an attack.
+ 4. Follow keysteward restore status. The remote signer works again now;
+    keystores and exports are unavailable until the servers' --rest-after-proof
+    has passed.
 
 If the command fails or keeps waiting, see "Restore a backup" in the runbook.
 
@@ -76,13 +81,14 @@ If the command fails or keeps waiting, see "Restore a backup" in the runbook.
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
 	cmd.Flags().BoolVar(&f.wait, "wait", false,
-		"wait until the restore can be confirmed, without a limit unless --timeout is on the command line")
+		"wait until the restore can be confirmed; there is no time limit unless --timeout is given on the command "+
+			"line")
 	kit.WithoutVariable(cmd, "wait")
 	cmd.Flags().BoolVar(&f.validatorsStopped, "validators-stopped", false,
 		"confirm that no pod uses a keystore of this cluster unless keysteward assignments lists it for that pod "+
 			"(required with validators)")
 	cmd.Flags().BoolVar(&f.holdDeposits, "hold-deposits", false,
-		"pay nothing new until keysteward deposits resume (recommended)")
+		"hold new deposits until you run keysteward deposits resume (recommended)")
 	cmd.Flags().BoolVar(&f.keepFeeRecipients, "keep-fee-recipients", false,
 		"give pools the fee recipients that they had before the restore, instead of the backup's")
 	cmd.Flags().BoolVar(&f.noDeposits, "no-deposits-made", false,
@@ -107,12 +113,15 @@ func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 	}
 	namesAnother := f.number != 0 && f.number != before.Number
 	switch {
-	case before.Number == 0 || namesAnother:
+	case before.Number == 0:
+		return errors.New("no such restore to confirm: no backup was restored")
+	case namesAnother:
 		return fmt.Errorf("no such restore to confirm: the last restore has the number %d", before.Number)
 	case !before.Open:
 		result = fmt.Sprintf("restore %d was already confirmed by %s", before.Number, before.ConfirmedBy)
 		if f.keepFeeRecipients {
-			kit.Warn(cmd, "--keep-fee-recipients changes nothing now: see keysteward restore status")
+			kit.Warn(cmd, "--keep-fee-recipients has no effect, because the restore is already confirmed: see "+
+				"keysteward restore status")
 		}
 		if f.holdDeposits && !held {
 			return fmt.Errorf("%s, and payments are not held: see keysteward deposits list", result)
@@ -207,10 +216,11 @@ func (f *tokensConfirmFlags) command(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "confirm {TOKEN... | --all}",
 		Short: "Reactivate tokens suspended by a restore",
-		Long: `Reactivate tokens suspended by a restore, by name or ID from keysteward tokens list. They
-are suspended because they may have been revoked after the backup: revoke those that should
-not work any more. --all skips tokens that the cluster knows were revoked. Tokens of the
-servers' --token-hashes, certificates and pod tokens are not affected.
+		Long: `Reactivate tokens suspended by a restore, by name or ID from keysteward tokens
+list. They are suspended because they may have been revoked after the backup:
+revoke any token that should no longer work. --all skips tokens that are known
+to have been revoked. Tokens of the servers' --token-hashes, certificates and
+pod tokens are not affected.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward tokens confirm ci validator-0",

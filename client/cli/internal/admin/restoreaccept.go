@@ -35,18 +35,20 @@ func acceptBackupCommand(a *kit.App) *cobra.Command {
 		Short: "Accept the backup's version of disputed pools and clouds",
 		Long: `Accept the backup's version of disputed pools and clouds.
 
-Use this command if the restore is meant to undo changes that were made after the backup,
-such as a mistaken deletion or an attack. The restore reports a dispute wherever undoing a
-change would grant, redirect or delete something.
+Use this command if the restore is meant to undo changes that were made after
+the backup, such as a mistaken deletion or an attack. The restore reports a
+dispute wherever undoing a change would grant, redirect or delete something.
 
-WARNING: accepting brings back the backup's permissions, withdrawal addresses and fee
-recipients, even if you replaced them on purpose. No namespace is deleted.
+WARNING: accepting brings back the backup's permissions, withdrawal addresses
+and fee recipients, even if you replaced them on purpose. No namespace is
+deleted.
 
 Steps:
  1. Read the disputes in keysteward restore status.
- 2. To keep your own changes, run keysteward apply with your current files instead.
- 3. Run this command for the others. Clouds can be accepted only after the restore is
-    confirmed.
+ 2. To keep your own changes, run keysteward apply with your current files
+    instead.
+ 3. Run this command for the remaining disputes. Clouds can be accepted only
+    after the restore is confirmed.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward restore accept acme shop/web",
@@ -89,7 +91,7 @@ func (f *acceptFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 			continue
 		}
 		accepted = append(accepted, d.Name)
-		f.Done(cmd, kit.Fields{"accepted": accepted}, "%s %s gets the backup's version", d.Kind, d.Name)
+		f.Done(cmd, kit.Fields{"accepted": accepted}, "%s %s: accepted the backup's version", d.Kind, d.Name)
 	}
 	return failed
 }

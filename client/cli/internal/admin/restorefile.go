@@ -34,31 +34,34 @@ type restoreFlags struct {
 	unused wire.Unused
 }
 
-const restoreHelp = `Replace the cluster state with a backup, on all members at once or on none.
+const restoreHelp = `Replace the cluster state with a backup, atomically on all members.
 
-Use this command to rebuild a lost cluster on new nodes, or to undo a mistake or an attack.
-The backup is a file on this machine. With --stored, it is a name from keysteward backup
-list, and the leader reads it from its bucket or folder. The cluster takes the backup's ID.
+Use this command to rebuild a lost cluster on new nodes, or to undo a mistake or
+an attack. The backup is a file on this machine. With --stored, it is a name
+from keysteward backup list, and the leader reads it from its bucket or folder.
+The cluster takes the backup's ID.
 
-WARNING: the cluster's current state is lost, including all keys that were imported after
-the backup. --yes accepts that loss. If the cluster that made the backup still runs
-elsewhere, both clusters allocate the same keys and make the same deposits, and validators
-are slashed.
+WARNING: the cluster's current state is lost, including all keys that were
+imported after the backup. --yes accepts that loss. If the cluster that made the
+backup still runs elsewhere, both clusters allocate the same keys and make the
+same deposits, and validators are slashed.
 
 Steps:
- 1. Check that the servers have a key-encryption key (--seal) of the cluster that made the
-    backup. Authenticate with a certificate, or a token from the servers' --token-hashes:
-    the restore suspends all other access tokens.
- 2. Run this command with --dry-run. It shows the changes to pools, clouds, tokens and
-    key-encryption keys, and the imported keys that it would discard.
- 3. If this cluster replaces another, stop that one permanently. For a rehearsal, leave it
-    running, and never confirm the restore. Then run this command without --dry-run.
- 4. Follow keysteward restore status. Until you confirm the restore, every key is in
-    quarantine, no deposit is made, and no logical cloud is applied.
+ 1. Check that the servers have a key-encryption key (--seal) of the cluster
+    that made the backup. Authenticate with a certificate, or a token from the
+    servers' --token-hashes: the restore suspends all other access tokens.
+ 2. Run this command with --dry-run. It shows the changes to pools, clouds,
+    tokens and key-encryption keys, and the imported keys that it would discard.
+ 3. If this cluster replaces another, stop that one permanently. For a
+    rehearsal, leave it running, and never confirm the restore. Then run this
+    command without --dry-run.
+ 4. Follow keysteward restore status. Until you confirm the restore, every key
+    is in quarantine, no deposit is made, and no logical cloud is applied.
 
-If the cluster made the backup itself, it keeps the restrictions that you have added since,
-until you decide otherwise. A new cluster does not know them, so repeat them. For details,
-see "Restore a backup" in the runbook.
+If the cluster made the backup itself, it keeps the restrictions that you have
+added since, until you decide otherwise. A new cluster has no record of these
+restrictions, so you must apply them again. For details, see "Restore a backup"
+in the runbook.
 
 `
 

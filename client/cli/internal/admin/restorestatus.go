@@ -72,7 +72,7 @@ func effectsOfRestore(unused wire.Unused) string {
 
 func restoredKeyNotes(g *kit.Grid, r wire.Restore) {
 	if !r.WaitEndsAt.IsZero() && !r.Unused.Validators {
-		g.Note("keystores and exports wait until about %s", timeText(r.WaitEndsAt))
+		g.Note("keystores and exports are unavailable until about %s", timeText(r.WaitEndsAt))
 	}
 	for _, p := range r.PausedKeys {
 		g.Note("paused: key %s %s", p.Name, p.Reason)
@@ -129,11 +129,11 @@ func confirmationStep(r wire.Restore) restoreStep {
 	if r.CanHoldDeposits {
 		confirm += " --hold-deposits"
 	}
-	stop := "first stop the lost cluster, and every validator with a keystore that keysteward assignments does " +
-		"not list for its pod; pods of the remote signer and of shared pools keep running"
+	stop := "first stop the lost cluster. Also stop every validator with a keystore that keysteward assignments " +
+		"does not list for its pod. Pods of the remote signer and of shared pools keep running"
 	if r.FeeRecipientsDiffer {
 		confirm += " --keep-fee-recipients"
-		stop += "; leave out --keep-fee-recipients only if you want the backup's fee recipients, as after an attack"
+		stop += ". Omit --keep-fee-recipients only if you want the backup's fee recipients, for example after an attack"
 	}
 	return restoreStep{r.Open, confirm, stop}
 }
@@ -154,17 +154,17 @@ func stepsAfter(r wire.Restore) []restoreStep {
 		{
 			r.SuspendedTokens > 0, "keysteward tokens confirm --all",
 			format.Plural(r.SuspendedTokens, "token") +
-				" suspended: first revoke those that were revoked after the backup",
+				" suspended: first revoke any token that you had revoked after the backup",
 		},
 		{
 			r.Open && len(r.DiscardedImports) > 0, "keysteward keys import FOLDER",
-			"import the discarded keys that you still need before you confirm the restore, " +
-				"or their pods cause new deposits",
+			"before you confirm the restore, import the discarded keys that you still need; otherwise their pods " +
+				"trigger deposits for new keys",
 		},
 		{
 			r.Open && r.ListedPods > 0, "keysteward assignments",
-			"run keysteward release --confirm-stopped for each pod that no longer exists; " +
-				"otherwise its keys stay blocked, and other pods cause deposits for new ones",
+			"run keysteward release --confirm-stopped for each pod that no longer exists; otherwise its keys stay " +
+				"blocked, and other pods trigger deposits for new keys",
 		},
 		{
 			len(r.UnorderedFeeRecipients) > 0, "keysteward apply -f FILE",
@@ -174,19 +174,20 @@ func stepsAfter(r wire.Restore) []restoreStep {
 		confirmationStep(r),
 		{
 			!r.Open && (disputed(wire.RestoredPool) || disputed(wire.RestoredCloud)), "keysteward apply -f FILE",
-			"apply your current file for each disputed pool and cloud; " +
-				"if a cloud should stay terminated, run keysteward clouds terminate; " +
-				"only if the restore is meant to undo your changes, run keysteward restore accept NAME…",
+			"apply your current file for each disputed pool and cloud. If a cloud should stay terminated, run " +
+				"keysteward clouds terminate. Run keysteward restore accept NAME… only if the restore is " +
+				"meant to undo your changes",
 		},
 		{
 			!r.Open && disputed(wire.RestoredToken), "keysteward tokens revoke ID…",
-			"revoke the disputed tokens; " +
-				"only if the restore is meant to bring a token back, run keysteward tokens confirm ID",
+			"revoke the disputed tokens. Run keysteward tokens confirm ID only if the restore is meant to bring " +
+				"that token back",
 		},
 		{
 			!r.Open && r.SuspendedClouds > 0 && !r.Unused.Clouds, "keysteward apply -f FILE",
-			format.Plural(r.SuspendedClouds, "logical cloud") + " with suspended identities, " +
-				"see keysteward clouds users list: apply files without the people who were removed after the backup",
+			format.Plural(r.SuspendedClouds, "logical cloud") + " with suspended identities, listed by keysteward " +
+				"clouds users list: apply each cloud's file again, without the people who were removed after " +
+				"the backup",
 		},
 		{
 			r.UnplacedKeys > 0, "keysteward keys move PUBLICKEY… --pool NAME",
@@ -205,8 +206,9 @@ func stepsAfter(r wire.Restore) []restoreStep {
 		},
 		{
 			!r.Open && len(r.PodsWithPausedKeys) > 0, "keysteward resume PUBLICKEY… --confirm-stopped",
-			"for the paused keys of each pod that may still sign: first stop that pod permanently, or its validators " +
-				"are slashed; skip any key that is also paused for another reason, because it may run elsewhere too",
+			"resume the paused keys of each pod that may still sign, but first stop that pod permanently, or its " +
+				"validators will be slashed. Skip any key that is also paused for another reason, because it " +
+				"may run elsewhere too",
 		},
 		{
 			!r.Open && len(r.PausedKeys) > 0, "keysteward keys retire PUBLICKEY --force --reason TEXT",
@@ -224,8 +226,9 @@ func stepsAfter(r wire.Restore) []restoreStep {
 		},
 		{
 			held, "keysteward deposits resume",
-			"wait until your pods have asked for their keys, and resume only if you want every deposit " +
-				"that is listed then; this also ends any other stop, so first read keysteward status",
+			"wait until your pods have requested their keys, and resume only if you want every deposit that is " +
+				"listed at that point. This command also resumes deposits that were stopped for any other " +
+				"reason, so first read keysteward status",
 		},
 		{
 			!r.Open && r.DepositsStopped && !held, "keysteward deposits resume",
@@ -234,8 +237,8 @@ func stepsAfter(r wire.Restore) []restoreStep {
 		{
 			!r.Open && r.ListedPods > 0, "keysteward assignments",
 			format.Plural(r.ListedPods, "pod") +
-				" with keystores in quarantine: " +
-				"after the wait has ended, restart each pod so that it requests its keys again",
+				" with keystores in quarantine: after the quarantine has ended, restart each pod so that it " +
+				"requests its keys again",
 		},
 	}
 }

@@ -272,23 +272,26 @@ func sealRemoveCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove ID",
 		Short: "Remove a key-encryption key",
-		Long: `Remove a key-encryption key. The root key and the data key are replaced, and all secrets are
-re-encrypted. The removed key cannot decrypt anything that is encrypted from then on, not
-even together with an old backup.
+		Long: `Remove a key-encryption key. The root key and the data key are replaced, and all
+secrets are re-encrypted. The removed key cannot decrypt anything that is
+encrypted from then on, not even together with an old backup.
 
-Use this command to replace a key, or when a key may have leaked or its machine is retired.
+Use this command to replace a key, or when a key may have leaked or its machine
+is retired.
 
-WARNING: backups from before another key was added cannot be restored without the removed
-key. That key also still decrypts older data, which contains the seed: old backups and, for
-days, the nodes' logs, snapshots and freed disk blocks. If another party may have the key
-and any of these, all secrets are compromised: exit the validators.
+WARNING: backups that were made before another key was added cannot be restored
+without the removed key. The removed key also still decrypts older data, which
+contains the seed: old backups and, for days, the nodes' logs, snapshots and
+freed disk blocks. If another party may have the key and any of this data, all
+secrets are compromised: exit the validators.
 
 Steps:
- 1. Give every node another key in --seal, add it with keysteward seal add, and check it
-    with keysteward seal verify. The last key cannot be removed. With --force, a node that
-    has no other usable key becomes sealed.
+ 1. Give every node another key in --seal, add it with keysteward seal add, and
+    check it with keysteward seal verify. The last key cannot be removed. With
+    --force, a node that has no other usable key becomes sealed.
  2. Run this command. It lists the scheduled backups that need the removed key.
- 3. Take a new backup, and keep the removed key until the older backups are deleted.
+ 3. Take a new backup, and keep the removed key until the older backups are
+    deleted.
  4. Remove the key from the nodes' --seal, and wipe old disks.
 
 ` + kit.ExitHelp,
@@ -311,7 +314,7 @@ Steps:
 		}),
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
-	cmd.Flags().BoolVar(&f.force, "force", false, "remove the key even if nodes stay sealed without it")
+	cmd.Flags().BoolVar(&f.force, "force", false, "remove the key even if that leaves nodes sealed")
 	return cmd
 }
 

@@ -145,9 +145,9 @@ func (v *statusView) chain() {
 		v.summaryLine("Chain", c.Fork.Name, finality)
 	}
 	for _, f := range c.ScheduledForks {
-		advice := "update all clients before then; status cannot check all of them"
+		advice := "update all clients before then (this command cannot check all of them)"
 		if !f.Known {
-			advice = "this version does not support it"
+			advice = "this version does not support the fork"
 		}
 		v.summaryLine("Fork", fmt.Sprintf("%s on %s, in epoch %d: %s",
 			f.Name, f.At.Local().Format(dayAndTime), f.Epoch, advice))
@@ -162,7 +162,7 @@ func (v *statusView) depositQueue() {
 	text := fmt.Sprintf("%s in the chain's queue of %s",
 		format.Plural(q.Keys, "key"), format.Plural(q.Length, "deposit"))
 	if v.Chain.NotFinalizing {
-		text += ", which waits for finality"
+		text += ", waiting for finality"
 	} else if !q.LastExpected.IsZero() {
 		text += ", until about " + q.LastExpected.Local().Format(dayAndTime)
 	}

@@ -36,7 +36,7 @@ func (v *statusView) members() {
 	c := v.Cluster
 	switch {
 	case c.Removed:
-		v.summaryLine("Members", "unknown to a removed node")
+		v.summaryLine("Members", "unknown: this node was removed from the cluster")
 	case c.Leader == "":
 		v.summaryLine("Members", "no leader: changes are not possible")
 	case c.FailureTolerance == 0:
@@ -45,8 +45,11 @@ func (v *statusView) members() {
 		v.summaryLine("Members", "the cluster can lose "+format.Plural(c.FailureTolerance, "voter"))
 	}
 	if c.HeldFeatureLevel > 0 {
-		v.summaryLine("", fmt.Sprintf("--max-feature-level holds feature level %d, so the upgrade can be rolled back",
-			c.HeldFeatureLevel))
+		v.summaryLine(
+			"",
+			fmt.Sprintf("--max-feature-level keeps the cluster at feature level %d, so the upgrade can be rolled back",
+				c.HeldFeatureLevel),
+		)
 	}
 	width := 0
 	for _, m := range c.Members {
@@ -130,12 +133,12 @@ func (v *statusView) pools() {
 			parts = append(parts, format.Count(copies, "copy", "copies")+" on "+podsOfPool(p.Pods))
 		}
 		if p.UnservedKeys > 0 {
-			parts = append(parts, format.Plural(p.UnservedKeys, "key")+" in no working pod")
+			parts = append(parts, format.Plural(p.UnservedKeys, "key")+" not loaded in any working pod")
 		} else if p.KeysLackingCopies > 0 {
 			parts = append(parts, format.Plural(p.KeysLackingCopies, "key")+" with too few copies")
 		}
 		if p.KeysInOneGroup > 0 {
-			parts = append(parts, format.Plural(p.KeysInOneGroup, "key")+" in only one group")
+			parts = append(parts, format.Plural(p.KeysInOneGroup, "key")+" loaded in only one group of pods")
 		}
 		v.summaryLine(label, parts...)
 		label = ""
@@ -179,7 +182,7 @@ func (v *statusView) funding() {
 		return
 	}
 	whole, fraction, _ := strings.Cut(kit.InETH(v.Money.LeftWei), ".")
-	enough := "too little for another key"
+	enough := "not enough for another key"
 	if v.Money.KeysLeft > 0 {
 		enough = "enough for " + format.Plural(int(v.Money.KeysLeft), "more key")
 	}

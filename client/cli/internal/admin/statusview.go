@@ -83,7 +83,7 @@ func (v *statusView) nextCommands() {
 	if !v.Unused.Clouds {
 		v.command("Logical clouds:    ", "keysteward get clouds")
 	}
-	v.text.WriteString("To add validators, give the servers --network, and then run keysteward init.\n")
+	v.text.WriteString("To add validators, start the servers with --network, then run keysteward init.\n")
 }
 
 // paragraph prints label, and then text, wrapped in the space to the right of the label. The label

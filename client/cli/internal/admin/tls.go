@@ -59,7 +59,7 @@ func tlsInitCommand() *cobra.Command {
 	f.StringSliceVar(&c.domains, "domains", nil,
 		"restrict the CAs to names in these domains and loopback (default: no restriction)")
 	f.StringSliceVar(&c.callers, "client", nil,
-		"also create client certificates, valid for at most 90 days: NAME[=ROLE],… with "+
+		"also create client certificates, valid for at most 90 days: NAME[=ROLE],… where ROLE is one of "+
 			strings.Join(pki.Roles(), ", "))
 	f.DurationVar(&c.authorityLifetime, "ca-lifetime", pki.AuthorityLifetime, "validity of new CAs")
 	return cmd

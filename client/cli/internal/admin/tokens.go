@@ -78,7 +78,7 @@ func idOfName(tokens []wire.Token, name string) (string, error) {
 func rejectSecrets(ids []string) error {
 	if slices.ContainsFunc(ids, func(id string) bool { return strings.HasPrefix(id, "kst_") }) {
 		return kit.Usagef("this is a token, not its ID: see keysteward tokens list for the ID. Revoke the token, " +
-			"because others can read command lines")
+			"because other users can read command lines")
 	}
 	return nil
 }

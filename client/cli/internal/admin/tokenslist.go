@@ -24,7 +24,7 @@ func (l *tokensListFlags) command(a *kit.App) *cobra.Command {
 	cmd := l.ByNamespace(l.List(a, "list [TOKEN]", "List access tokens",
 		kit.OptionalArgument("token ID or name"), l.run))
 	l.ByState(cmd, []string{"active", "expired", "suspended"})
-	cmd.Flags().Var(&l.cloud, "cloud", "list only the tokens of this cloud's users; allowed for operators too")
+	cmd.Flags().Var(&l.cloud, "cloud", "list only the tokens of this cloud's users; operators may use this flag too")
 	kit.WithoutVariable(cmd, "cloud")
 	return cmd
 }
@@ -54,8 +54,8 @@ func (l *tokensListFlags) run(ctx context.Context, cmd *cobra.Command, c *client
 		}
 		g.Note("%s, not including those in the servers' --token-hashes", format.Plural(len(list), "token"))
 		if slices.ContainsFunc(list, func(t wire.Token) bool { return t.LastUsed.IsZero() }) {
-			g.Note("An unknown last use does not prove that a token is unused: " +
-				"the nodes forget uses when they all stop, and signing alone may not count.")
+			g.Note("An unknown last use does not prove that a token is unused: the times of use are lost when all " +
+				"nodes stop, and use for signing only may not be recorded.")
 		}
 	})
 }

@@ -82,8 +82,13 @@ func ApplyCommand(a *kit.App) *cobra.Command {
 	flags := cmd.Flags()
 	flags.StringArrayVarP(&f.files, "file", "f", nil,
 		"YAML or JSON file with clouds and pools, or a folder of them; -: standard input; repeat for more (required)")
-	flags.BoolVar(&f.dryRun, "dry-run", false, "show the differences, have the servers check them, and change nothing")
-	flags.BoolVar(&f.options.Prune, "prune", false, "remove the clouds from clusters that their files no longer name")
+	flags.BoolVar(
+		&f.dryRun,
+		"dry-run",
+		false,
+		"show the differences and validate them on the servers, without changing anything",
+	)
+	flags.BoolVar(&f.options.Prune, "prune", false, "remove each cloud from the clusters that its file no longer lists")
 	flags.BoolVar(&f.all, "all", false, "with --prune: terminate and delete all other clouds of the same projects")
 	flags.BoolVar(&f.wait, "wait", true, "wait until the clusters have the changes")
 	addKeepNamespace(cmd, &f.options.KeepNamespace)

@@ -66,7 +66,9 @@ func (f *cloudChange) finish(
 		printNotes(cmd, pendingNotes(status)...)
 	case slices.ContainsFunc(status.PendingChanges, isRestoreChange):
 		printNotes(cmd, pendingNotes(status)...)
-		err = errors.New("an update would also grant what a restore has withheld: first read keysteward restore status")
+		err = errors.New(
+			"an update would also grant access that a restore has withheld: first read keysteward restore status",
+		)
 	case err == nil && cloudfile.IsLive(status.State):
 		_, err = c.ActWith(ctx, project, cloud, client.Update, f.options)
 		if err == nil {

@@ -30,7 +30,7 @@ func (f *cloudFields) addTo(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVarP(&f.namespace, "namespace", "n", "", "namespace in each cluster (required to create)")
 	flags.Var(repeatedText{&f.users}, "user",
-		"user name; repeat the flag for each user, the default user first (required to create)")
+		"user name; repeat the flag for each user; the first is the default user (required to create)")
 	flags.StringArrayVar(&f.groups, "group", nil,
 		"Kubernetes group from the clusters' own authentication, such as OIDC; repeat the flag for each group")
 	flags.StringSliceVar(&f.roles, "cluster-role", nil,

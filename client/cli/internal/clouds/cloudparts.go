@@ -131,7 +131,7 @@ func (f *permissionFields) addTo(cmd *cobra.Command) {
 	flags.StringVarP(&f.namespace, "namespace", "n", "", "namespace of the permission (default: the cloud's namespace)")
 	flags.BoolVar(&f.clusterWide, "cluster-wide", false, "grant the permission in the whole cluster")
 	flags.StringSliceVar(&f.groups, "api-groups", []string{coreGroup},
-		"API groups, such as apps; "+coreGroup+" has pods and services")
+		"API groups, such as apps; "+coreGroup+" is the group of pods and services")
 	flags.StringSliceVar(&f.resources, "resources", nil, "resources, such as pods,services,pods/log (required to add)")
 	flags.StringSliceVar(&f.verbs, "verbs", nil, "verbs, such as get,list,watch (required to add)")
 	flags.StringSliceVar(&f.names, "resource-names", nil,

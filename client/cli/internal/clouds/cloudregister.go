@@ -80,10 +80,10 @@ func (f *registerFlags) command(a *kit.App, use, short string) *cobra.Command {
 	f.description.addTo(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&f.kubeconfig, "kubeconfig", "",
-		"kubeconfig file for the cluster, also in base64 or in a Secret; -: standard input (required)")
+		"kubeconfig file for the cluster: plain, base64-encoded or as a Secret manifest; -: standard input (required)")
 	flags.StringVar(&f.context, "context", "", "context of the kubeconfig (default: the current one)")
 	flags.StringVar(&f.userEndpoint, "user-endpoint", "",
-		"URL of the API server in users' kubeconfigs; empty: the registered one")
+		"URL of the API server in users' kubeconfigs; empty: the registered URL")
 	flags.BoolVar(&f.createAccount, "create-account", false,
 		"use the kubeconfig to create a service account, and register that account instead")
 	flags.StringVar(&f.accountNamespace, "account-namespace", "",
@@ -229,7 +229,7 @@ func (f *registerFlags) test(
 	result, err := check(ctx, args[1])
 	switch {
 	case !f.moveClouds && kit.IsUnknownRoute(err):
-		f.note(cmd, "note: the leader's version cannot test clusters")
+		f.note(cmd, "note: the cluster was not tested, because the leader's version does not support this test")
 	case err != nil && f.moveClouds:
 		return fmt.Errorf("the cluster is stored, but its logical clouds may not have moved: %w; run %s", err, again)
 	case err != nil:
@@ -270,7 +270,8 @@ func (f *registerFlags) checkAccountNamespace(cmd *cobra.Command) error {
 		return kit.Usagef("--account-namespace needs --create-account")
 	case len(validation.IsDNS1123Label(f.accountNamespace)) > 0:
 		return kit.Usagef(
-			"--account-namespace %s: expected 1 to 63 of a-z 0-9 -, starting and ending with a letter or digit",
+			"--account-namespace %s: expected 1 to 63 lowercase letters, digits or hyphens, starting and ending "+
+				"with a letter or digit",
 			textfile.Quote(f.accountNamespace))
 	}
 	return nil
@@ -293,9 +294,9 @@ func (f *registerFlags) applyAccount(
 		kit.Warn(cmd, "cannot check whether Kubernetes accepts the account's token: "+account.Unchecked.Error())
 	}
 	if account.Former != "" {
-		kit.Warn(cmd, fmt.Sprintf("the account in namespace %s has lost its permissions: "+
-			"update other registrations of this cluster, and run "+
-			"kubectl delete serviceaccount %s --namespace %[1]s", account.Former, kubeaccount.Name))
+		kit.Warn(cmd, fmt.Sprintf("the previous service account in namespace %s has lost its permissions: update "+
+			"other registrations of this cluster, "+
+			"and run kubectl delete serviceaccount %s --namespace %[1]s", account.Former, kubeaccount.Name))
 	}
 	if !strings.HasPrefix(account.Namespace, "kube-") {
 		kit.Warn(cmd, fmt.Sprintf("the users of a logical cloud with namespace %s could read the account's token: "+

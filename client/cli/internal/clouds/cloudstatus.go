@@ -170,7 +170,7 @@ func pendingNotes(s wire.LogicalCloudStatus) []string {
 	if len(s.PendingChanges) == 0 {
 		return nil
 	}
-	lines := []string{fmt.Sprintf("changes not applied until you run keysteward clouds update %s %s:",
+	lines := []string{fmt.Sprintf("pending changes (to apply them, run keysteward clouds update %s %s):",
 		s.Project, s.Cloud)}
 	for _, change := range s.PendingChanges {
 		lines = append(lines, "  "+cloudfile.Describe(change, false))

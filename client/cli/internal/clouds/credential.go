@@ -48,11 +48,12 @@ client.authentication.k8s.io/v1). It prints the certificate and its PRIVATE KEY 
 output, or a service-account token if the cluster signs no certificates. The kubeconfig's
 access token, in ` + UserTokenVariable + `, overrides all other credentials.
 
-The certificate is cached in a file that only you can read, in keysteward/credentials of
-$XDG_CACHE_HOME (or ~/.cache; macOS: ~/Library/Caches; Windows: %LocalAppData%).
-After --cache-for, the command checks whether the cluster has a newer one. While the
-cluster is unreachable or shows an invalid certificate, the cached certificate is used until
-it expires. If the cluster rejects the request, the cached certificate is deleted.
+The certificate is cached in a file that only you can read, in
+keysteward/credentials under $XDG_CACHE_HOME (or ~/.cache; macOS:
+~/Library/Caches; Windows: %LocalAppData%). After --cache-for, the command
+checks whether the cluster has a newer one. While the cluster is unreachable or
+presents an invalid TLS certificate, the cached certificate is used until it
+expires. If the cluster rejects the request, the cached certificate is deleted.
 
 With --sso-context, the only credential is the session of "keysteward login --sso", and the
 cache is stored beside that session. If the session has ended, the command signs in again in
@@ -76,7 +77,7 @@ just failed or was canceled.
 	flags.DurationVar(&f.cacheFor, "cache-for", cacheFor,
 		"how long to use a cached certificate without checking for a newer one; 0: no cache")
 	flags.StringVar(&f.ssoContext, "sso-context", "",
-		"use the session of this context from keysteward login --sso; it must have the same --server")
+		"name of the context whose keysteward login --sso session is used; the context must have the same --server")
 	f.browser.AddTo(cmd)
 	kit.WithoutVariable(cmd, "user")
 	kit.WithoutVariable(cmd, "sso-context")

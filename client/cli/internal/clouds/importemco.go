@@ -33,10 +33,11 @@ KEYSTEWARD_SERVER or the context, and its credentials are never sent to EMCO.
 
 const EMCOWarning = `Never do this in EMCO afterwards, because its rsync DELETES THE NAMESPACE WITH EVERYTHING IN IT:
   - terminate an imported cloud
-  - emcoctl delete -f with a file that instantiates one
+  - emcoctl delete -f with a file that instantiates an imported cloud
   - delete a cluster reference, then update the cloud
 Stop DCM and rsync if nothing needs them. A restarted rsync continues pending terminations.
-EMCO's quotas stay in the namespaces and count beside the new ones until you delete them.
+EMCO's quotas stay in the namespaces, and apply in addition to the new quotas
+until you delete them.
 `
 
 type importEMCOFlags struct {
@@ -113,7 +114,9 @@ func (f *importEMCOFlags) source() (from emco.Source, err error) {
 		}
 	}
 	if len(f.Servers) != 1 {
-		return from, kit.Usagef("--server must be a single URL, that of EMCO: give Keysteward's URL as --to")
+		return from, kit.Usagef(
+			"--server must be exactly one URL, the address of EMCO: give Keysteward's URL with --to",
+		)
 	}
 	parse := func(flag, text string) string {
 		address, parseErr := emco.ParseURL(cmp.Or(text, f.Servers[0]))
@@ -173,8 +176,11 @@ func (f *importEMCOFlags) report(cmd *cobra.Command, entries []*emco.Entry) (err
 	// The warning is printed even with --quiet, because it prevents data loss.
 	fmt.Fprint(out, "\n"+EMCOWarning)
 	if failed > 0 {
-		return fmt.Errorf("%d of %s cannot be imported: correct or create them, then repeat the command",
-			failed, format.Plural(len(entries), "object"))
+		return fmt.Errorf(
+			"%d of %s cannot be imported: correct them in EMCO or create them in Keysteward, then repeat the command",
+			failed,
+			format.Plural(len(entries), "object"),
+		)
 	}
 	return err
 }

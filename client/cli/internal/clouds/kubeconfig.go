@@ -30,15 +30,16 @@ something else is replaced only with --force. The current context changes only w
 --set-current.
 
 The kubeconfig expires with its certificate. With --exec, kubectl runs
-"keysteward credential" to get a valid one from the current --server. Instead of a key, the
-kubeconfig then contains a new SECRET access token with the role user, which can get this
-user's credential and nothing else.
+"keysteward credential" to get a valid certificate from the current --server.
+Instead of a key, the kubeconfig then contains a new SECRET access token with
+the role user, which can get this user's credential and nothing else.
 
-After "keysteward login --sso", the kubeconfig has no secret: kubectl uses your session.
-Without arguments you get all your clouds. --merge then adds only the full names, and
-removes its earlier contexts of clouds to which you have lost access. If kubectl has no
-current context and all your clouds are in one project, --merge sets it to a context with an
-available cluster.
+After "keysteward login --sso", the kubeconfig has no secret: kubectl uses your
+session. Without arguments, the command covers all your clouds. --merge then
+adds only the full context names, and removes previously merged contexts of
+clouds that you can no longer access. If kubectl has no current context and all
+your clouds are in one project, --merge selects a context whose cluster is
+available.
 
 `
 
@@ -80,14 +81,19 @@ func kubeconfigGetCommand(a *kit.App) *cobra.Command {
 	flags.StringVar(&f.out, "out", "-", "output file; -: standard output")
 	kit.AllowStdout(cmd, "-")
 	flags.BoolVar(&f.merge, "merge", false, "merge into the file that kubectl uses, or into --out")
-	flags.StringVar(&f.context, "context", "", "with --merge and a REFERENCE: context name (default USER@REFERENCE)")
+	flags.StringVar(
+		&f.context,
+		"context",
+		"",
+		"name of the kubectl context (needs --merge and a REFERENCE; default USER@REFERENCE)",
+	)
 	flags.BoolVar(&f.setCurrent, "set-current", false, "with --merge: set the current context")
 	flags.BoolVar(&f.force, "force", false, "replace an existing file or entries with the same name")
 	flags.BoolVar(&f.exec, "exec", false,
 		"create a kubeconfig that has no key, and fetches the current certificate when used")
 	flags.StringVar(&f.user, "user", "", "user of the cloud (default: its first one)")
 	flags.StringVar(&f.expiresIn, "expires-in", "365d",
-		"with --exec: validity of the access token, such as 30d; 0: no expiry")
+		"lifetime of the access token that --exec creates, such as 30d; 0: no expiry")
 	flags.BoolVar(&f.noWait, "no-wait", false, "do not wait for the certificate")
 	_ = cmd.MarkFlagFilename("out")
 	kit.WithoutVariable(cmd, "user")
@@ -142,7 +148,7 @@ func (f *kubeconfigFlags) run(cmd *cobra.Command, a *kit.App, args []string) err
 			return f.getOwn(ctx, cmd, a, c, args)
 		}
 		if err := cloudArguments(cmd, args); err != nil {
-			return fmt.Errorf("%w; you can omit them only after keysteward login --sso", err)
+			return fmt.Errorf("%w; the project and cloud are optional only after keysteward login --sso", err)
 		}
 		o := f.options(args)
 		got, err := f.receive(ctx, cmd, a, c, o)

@@ -135,7 +135,8 @@ func (f *kubeconfigFlags) mergeInto(
 		})
 		if errors.Is(err, kubefile.ErrTaken) {
 			taken = append(taken, fmt.Errorf(
-				"%w: choose another name with --kube-context and a REFERENCE, or replace them with --force",
+				"%w: choose another name with --kube-context and a REFERENCE, or replace the existing entries with "+
+					"--force",
 				err))
 			continue
 		}

@@ -130,7 +130,8 @@ func (f *kubeconfigFlags) ownRequests(cmd *cobra.Command, own wire.OwnClouds, ar
 		return []ownRequest{{KubeconfigOptions: f.options(args)}}, nil
 	case len(wanted) > 1 && f.context != "":
 		return nil, fmt.Errorf(
-			"--kube-context names one context, and you have %d users in this cloud: choose one, as in --user %s",
+			"--kube-context names a single context, but you have %d users in this cloud: select one user, such as "+
+				"--user %s",
 			len(wanted), wanted[0].User)
 	}
 	return wanted, nil

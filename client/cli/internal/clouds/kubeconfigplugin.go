@@ -80,8 +80,8 @@ func (f *kubeconfigFlags) withPlugin(
 		_ = c.RevokeCloudToken(ctx, o.Project, o.Cloud, created.ID)
 	case !f.Quiet:
 		printNotes(cmd,
-			fmt.Sprintf("token %s gets only the credential of %s; %s. To revoke it: "+
-				"keysteward tokens revoke %[1]s --cloud %[4]s/%[5]s",
+			fmt.Sprintf("token %s can only fetch the credential of %s; %s. To revoke it: keysteward tokens revoke "+
+				"%[1]s --cloud %[4]s/%[5]s",
 				created.ID, created.User, kit.ExpiryOf(created), o.Project, o.Cloud))
 	}
 	return err

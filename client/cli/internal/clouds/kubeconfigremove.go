@@ -22,10 +22,11 @@ func kubeconfigRemoveCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove [PROJECT CLOUD [REFERENCE]]",
 		Short: "Remove the contexts of a logical cloud from a kubeconfig",
-		Long: `Remove the contexts of a logical cloud from a kubeconfig, with their clusters and users
-unless another context uses them. Only entries of "keysteward kubeconfig get" are removed.
-In place of a cloud, you can name contexts as that command prints them.
-The command needs no server and revokes nothing: copies of the credential stay valid.
+		Long: `Remove the contexts of a logical cloud from a kubeconfig. Their cluster and user
+entries are removed too, unless another context uses them. Only entries created
+by "keysteward kubeconfig get" are removed. Instead of a cloud, you can give the
+context names that it prints. The command needs no server and revokes nothing:
+copies of the credential stay valid.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward kubeconfig remove shop web\n  keysteward kubeconfig remove alice@eu",
@@ -40,7 +41,7 @@ The command needs no server and revokes nothing: copies of the credential stay v
 	}
 	cmd.Flags().StringVar(&f.file, "out", "", "file to change (default: $KUBECONFIG, or ~/.kube/config)")
 	cmd.Flags().StringArrayVar(&f.contexts, kit.FlagKubeContext, nil,
-		"remove only this context, under its short and its full name; repeat for more")
+		"context to remove, under both its short and its full name (repeatable)")
 	cmd.Flags().BoolVarP(&f.quiet, "quiet", "q", false, "print errors only")
 	_ = cmd.MarkFlagFilename("out")
 	return cmd
@@ -68,7 +69,10 @@ func (f *kubeconfigRemoveFlags) run(cmd *cobra.Command, a *kit.App, args []strin
 		return nil
 	}
 	if len(removed.Contexts) == 0 {
-		printNotes(cmd, strings.Join(paths, ", ")+": no such context from keysteward kubeconfig get; nothing removed")
+		printNotes(
+			cmd,
+			strings.Join(paths, ", ")+": no such context was created by keysteward kubeconfig get; nothing removed",
+		)
 		return nil
 	}
 	printNotes(cmd, "removed from "+strings.Join(removed.Files, ", "))

@@ -113,9 +113,10 @@ func moveCloudsCommand(a *kit.App) *cobra.Command {
 			}
 			return printCheck(cmd, l, args, result, lines)
 		})
-	cmd.Long = short + `. Register its new kubeconfig
-first. The cluster is tested as by "check". If it passes, the leader applies all its clouds
-there, and their users need new kubeconfigs. Repeating the command changes nothing.
+	cmd.Long = short + `. Register its new
+kubeconfig first. The cluster is tested as with the "check" command. If the test
+passes, the leader applies all the cluster's logical clouds to it, and their
+users need new kubeconfigs. Repeating the command changes nothing.
 
 Workloads and volumes are not moved. If the former cluster still runs, nothing is removed
 from it, and users keep their access there.

@@ -207,8 +207,11 @@ func (k objectKind[T]) create(ctx context.Context, in objectClient[T], object T)
 		return stored, "", refusal
 	}
 	if lines := document.Differences(stored, object); len(lines) > 0 {
-		return stored, "", fmt.Errorf("%w, with different values (%s): change it, or choose another name",
-			refusal, strings.Join(lines, ", "))
+		return stored, "", fmt.Errorf(
+			"%w, with different values (%s): change the existing object, or choose another name",
+			refusal,
+			strings.Join(lines, ", "),
+		)
 	}
 	return stored, "already exists, unchanged", nil
 }

@@ -54,11 +54,12 @@ files.
 If --token-file is a projected service-account token of Kubernetes, the token also
 identifies the pod.
 
---slashing-protection writes a file (EIP-3076) that covers everything that the keys may have
-signed before, in another pod or in this pod before it lost its database. Import the file
-before the validator starts. With this flag, the keys of this pod's earlier UID are
-available as soon as there is proof that the earlier pod can no longer sign. Without it,
-they first wait for the servers' --rest-after-proof, two epochs by default.
+--slashing-protection writes a file (EIP-3076) that covers everything the keys
+may have signed so far, either in another pod or in this pod before it lost its
+database. Import the file before the validator starts. With this flag, keys that
+this pod held under an earlier UID are available as soon as there is proof that
+the earlier pod can no longer sign. Without the flag, the keys first stay in
+quarantine for the servers' --rest-after-proof, two epochs by default.
 
 With --kdf fast a validator client loads the keystores at once, instead of stretching the
 password for each file. The keystores are just as safe, because the command generates a
@@ -259,7 +260,9 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 		return kit.Usagef("--signer-url needs --remote-signer")
 	}
 	if f.shrink {
-		return kit.Usagef("--shrink needs --remote-signer: a pod could still sign with its keystores")
+		return kit.Usagef(
+			"--shrink needs --remote-signer: a pod with keystores could still sign with the released keys",
+		)
 	}
 	settings, err := f.keystoreSettings(cmd)
 	if err != nil {
@@ -384,8 +387,9 @@ func warnOfHigherSource(cmd *cobra.Command, file wire.SlashingProtection) {
 		return
 	}
 	kit.Warn(cmd, fmt.Sprintf("a beacon node has reported epoch %d as justified, but the chain has justified only "+
-		"epoch %d. With the file of --slashing-protection, this pod cannot attest until the chain justifies epoch "+
-		"%[1]d. Voting without the file can get its keys slashed: see \"Keys wait for the chain\" in the runbook",
+		"epoch %d. With the --slashing-protection file, this pod cannot attest until the chain justifies "+
+		"epoch %[1]d. Attesting without the file can get the pod's keys slashed: see \"Keys wait for the "+
+		"chain\" in the runbook",
 		file.HighestJustifiedEpoch, file.JustifiedEpoch))
 }
 

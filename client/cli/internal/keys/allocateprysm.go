@@ -30,9 +30,9 @@ const prysmDatabase = "validator-client-data"
 func preparePrysmData(out string) error {
 	dir := filepath.Join(out, keystore.PrysmData)
 	if _, err := os.Lstat(filepath.Join(dir, "validator.db")); err == nil {
-		return fmt.Errorf("%s has Prysm's complete slashing database, and an import into it can disable keys: "+
-			"stop Prysm, move that folder away, repeat the command, "+
-			"and give Prysm --enable-minimal-slashing-protection both for the import and when it starts", dir)
+		return fmt.Errorf("%s contains a Prysm slashing protection database in the complete format, and importing "+
+			"into it can disable keys: stop Prysm, move that folder away, repeat the command, and run Prysm "+
+			"with --enable-minimal-slashing-protection both for the import and at startup", dir)
 	}
 	database := filepath.Join(dir, prysmDatabase)
 	if _, err := atomicfile.MakeFolder(database); err != nil {
@@ -44,8 +44,8 @@ func preparePrysmData(out string) error {
 		if target, _ := os.Readlink(link); target == "." {
 			return nil
 		}
-		return fmt.Errorf("%s is not a link to its own folder, "+
-			"so Prysm would ignore what it imports: remove it and repeat the command",
+		return fmt.Errorf("%s is not a link to the folder that contains it, so Prysm would ignore the imported "+
+			"slashing protection: remove this path and repeat the command",
 			link)
 	}
 	if err != nil {

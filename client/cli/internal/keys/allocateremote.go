@@ -22,9 +22,9 @@ const defaultSignerURL = "http://" + defaultSignerListen
 
 // lodestarWarning is printed for --layout lodestar. If the signer refuses the selection proof of
 // one key, Lodestar skips the duties of all its keys.
-const lodestarWarning = "warning: with a fixed list of keys, " +
-	"Lodestar misses the duties of all of them when one is moved, slashed or returned: " +
-	"start Lodestar with --keymanager, and keysteward signer-proxy with --keymanager-url"
+const lodestarWarning = "warning: with a fixed list of keys, Lodestar misses the duties of all its keys when one " +
+	"key is moved, slashed or returned: start Lodestar with --keymanager, and keysteward signer-proxy with " +
+	"--keymanager-url"
 
 // runRemote allocates keys for use through the remote signer, so the pod receives no secret keys.
 // The first request commits the pod to remote signing: it cannot get keystores afterward. So
@@ -88,7 +88,10 @@ func (f *allocateFlags) checkRemote(cmd *cobra.Command) error {
 	}
 	for _, name := range []string{"kdf", "password-file", "slashing-protection", "kem"} {
 		if cmd.Flags().Changed(name) {
-			return kit.Usagef("--%s is for keystores, and --remote-signer writes none: omit one of them", name)
+			return kit.Usagef(
+				"--%s applies only to keystores, which --remote-signer does not write: omit one of the two flags",
+				name,
+			)
 		}
 	}
 	u, err := url.Parse(f.signerURL)

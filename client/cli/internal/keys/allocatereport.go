@@ -116,8 +116,8 @@ func (f *allocateFlags) otherChanges(result keystore.Result, settingsWritten boo
 
 func (f *allocateFlags) report(w io.Writer, a wire.Allocation, result keystore.Result, settingsWritten bool) {
 	if f.importsIntoPrysm() {
-		fmt.Fprintf(w, "give Prysm --datadir=%s --enable-minimal-slashing-protection, "+
-			"both for the import and when it starts: otherwise it ignores the file or can disable keys\n",
+		fmt.Fprintf(w, "run Prysm with --datadir=%s --enable-minimal-slashing-protection, both for the import and "+
+			"at startup: otherwise Prysm ignores the slashing protection file or can disable keys\n",
 			filepath.Join(f.out, keystore.PrysmData))
 	}
 	if result.Ended > 0 {

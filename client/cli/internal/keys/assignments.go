@@ -33,7 +33,7 @@ func (l *podListing) command(
 	cmd := l.List(l.app, "assignments [POD]", short, kit.OptionalArgument("pod"), run)
 	stale := string(wire.ConsistencyStale)
 	cmd.Flags().StringVar(&l.consistency, "consistency", stale,
-		"stale (any node answers, and the data's age is shown) or linearizable (the leader answers)")
+		"read consistency: stale (any node answers, and the data's age is shown) or linearizable (the leader answers)")
 	kit.Complete(cmd, "consistency", stale, string(wire.ConsistencyLinearizable))
 	return l.ByState(l.ByPod(l.ByPool(cmd)), assignmentStates)
 }

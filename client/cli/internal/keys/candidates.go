@@ -20,7 +20,7 @@ func KeyCandidates(ctx context.Context, c *client.Client, l kit.CommandLine) (ki
 	if more {
 		// Suggest nothing if the list is incomplete. The shell would fill in the common prefix of
 		// the listed keys, and that prefix could exclude other matching keys.
-		return nil, errors.New("too many keys: type 0x and more digits")
+		return nil, errors.New("too many keys match: type more digits of the public key, starting with 0x")
 	}
 	return kit.CandidatesOf(keys, func(k wire.Key) (string, string) {
 		return k.Pubkey, string(k.State) + " " + holder(k)

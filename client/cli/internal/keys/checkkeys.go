@@ -34,9 +34,9 @@ Keystores and passwords are found as by keysteward keys import. Nothing is writt
 server is needed. The command fails if there is no keystore, or if anything that looks
 like a key cannot be opened. Several keystores of one key count once.
 
-With --every it repeats this until it is interrupted (exit code 0), and fails if a
-keystore cannot be opened or the keys have changed. It can replace a validator when you
-test pods.`,
+With --every, the command repeats the check until it is interrupted (exit code
+0), and fails if a keystore cannot be opened or the keys have changed. It can
+stand in for a validator when you test pods.`,
 		Example: "  keysteward keys check /keys --keys 4 --every 10s",
 		Args:    kit.OneArgument("folder or file"),
 		RunE:    func(cmd *cobra.Command, args []string) error { return f.run(cmd, args[0]) },
@@ -44,7 +44,7 @@ test pods.`,
 	cmd.Flags().IntVar(&f.keys, "keys", 0, "expected number of keys (0: at least one)")
 	cmd.Flags().DurationVar(&f.every, "every", 0, "time between checks (0: check once)")
 	cmd.Flags().StringVar(&f.passwordFile, "password-file", "",
-		"file with the password of all keystores (default: the files beside them)")
+		"file with the password of all keystores (default: the password files next to the keystores)")
 	_ = cmd.MarkFlagFilename("password-file")
 	return cmd
 }

@@ -196,7 +196,8 @@ func readClaim(dir string) (*claim, error) {
 	c, ok := parseClaim(string(raw))
 	if !ok {
 		return nil, fmt.Errorf(
-			"%s is damaged: expected lines with pod UID, namespace/pod, and optionally cluster and fence",
+			"%s is damaged: expected lines with the pod UID, namespace/pod, and optionally the cluster and fencing "+
+				"token",
 			name)
 	}
 	return &c, nil

@@ -56,7 +56,8 @@ try again after a transaction has failed, give a new --id.
 	kit.AddPoolFlag(cmd, &f.pool, "select the validators of this pool; with public keys, reject keys of other pools")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what would happen to each validator, and send nothing")
 	cmd.Flags().Int64Var(&f.maxFeeGwei, flagMaxRequestFee, defaultMaxRequestFeeGwei,
-		"with several validators: wait while the contract's fee per request is above this amount")
+		"maximum contract fee per request when converting several validators; the command waits while the fee is "+
+			"higher")
 	kit.WithoutVariable(cmd, "dry-run")
 	return takeKeys(a, cmd, severalKeys)
 }
@@ -165,8 +166,8 @@ func (r *compoundRun) checkAllConverted() error {
 	const maxNamed = 10
 	var unconverted []error
 	if printed := r.withOutcome(outcomePrint); len(printed) > 0 && !r.print {
-		unconverted = append(unconverted, fmt.Errorf("nothing was sent for %s, because the funding account is "+
-			"not the withdrawal address: send each printed transaction from its address \"from\"",
+		unconverted = append(unconverted, fmt.Errorf("nothing was sent for %s, because the funding account is not "+
+			"the withdrawal address: send each printed transaction from the address in its \"from\" field",
 			format.Plural(len(printed), "validator")))
 	}
 	refused := r.withOutcome(outcomeRefused)
@@ -195,8 +196,9 @@ func (r *compoundRun) printCalls() error {
 	p := calls[0].preview
 	covered := int(feeGrowth * math.Log(float64(max(1, offeredWei(p)))/float64(max(1, feeOf(p)))))
 	if len(calls) > covered {
-		kit.Warn(r.cmd, fmt.Sprintf("the printed value covers the fee for only about %s in a row, and later ones "+
-			"revert: send the rest at one per block, or repeat the command once the first ones are on the chain",
+		kit.Warn(r.cmd, fmt.Sprintf("the value in the printed transactions covers the fee for only about %s in a "+
+			"row, and later requests revert: send the rest at one per block, or repeat the command once the "+
+			"first requests are on the chain",
 			format.Plural(covered, "request")))
 	}
 	return nil

@@ -70,7 +70,7 @@ func warnOfNoCheck(ctx context.Context, cmd *cobra.Command, err error) error {
 	case client.IsType(err, client.TypeForbidden), client.IsType(err, client.TypeUnauthenticated):
 		// The operation will be denied too, and its error names the required role.
 	case client.IsType(err, client.TypeNotFound):
-		kit.Warn(cmd, notChecked+"the servers have an older version")
+		kit.Warn(cmd, notChecked+"the servers are too old for this check")
 	default:
 		kit.Warn(cmd, notChecked+err.Error())
 	}

@@ -53,9 +53,9 @@ Steps:
  3. If the chain is the same, run the command that keysteward status suggests. Otherwise
     wait until the chain justifies the epoch that it names.
 
-Use --keystores if the problem is reported for pods with keystores. It confirms the same for
-all pods that have or had keystores, with the same risk, and lowers the source in new files
-of allocate --slashing-protection.
+Use --keystores if the problem is reported for pods with keystores. It makes the
+same confirmation for all pods that have or had keystores, with the same risk,
+and lowers the source epoch in new files from allocate --slashing-protection.
 
 "Keys wait for the chain" in the runbook explains refusals, skipped keys, and the keys that
 need a second confirmation after --keystores.
@@ -122,9 +122,9 @@ func (f *confirmChainFlags) reportKeystores(cmd *cobra.Command, result wire.Conf
 		f.Done(cmd, fields, "nothing to lower: no epoch above %d is recorded as justified", result.JustifiedEpoch)
 		return nil
 	}
-	f.Done(cmd, fields, "the source for new files of allocate --slashing-protection is lowered from epoch %d to %d; "+
-		"for keys that were imported, adopted or restored, "+
-		"or that ran elsewhere, also run confirm-chain with public keys or --pool",
+	f.Done(cmd, fields, "the source epoch in new files from allocate --slashing-protection is lowered from epoch "+
+		"%d to %d. If keys were imported, adopted or restored, or ran elsewhere, also run confirm-chain with "+
+		"their public keys or --pool",
 		result.HighestJustifiedEpoch, result.JustifiedEpoch)
 	return nil
 }

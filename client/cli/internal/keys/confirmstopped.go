@@ -93,7 +93,7 @@ func (f *confirmStoppedFlags) run(
 	}
 	result := kit.Fields{"confirmed": kit.Each(keys, func(k wire.Key) string { return k.Pubkey })}
 	if len(keys) == 0 {
-		f.Done(cmd, result, "nothing to do: no such key is in quarantine")
+		f.Done(cmd, result, "nothing to do: no matching key is in quarantine")
 		return nil
 	}
 	m := a.Meter(cmd.ErrOrStderr(), f.Quiet)
@@ -120,8 +120,8 @@ func (f *confirmStoppedFlags) run(
 	waiting := slices.DeleteFunc(keys, func(k wire.Key) bool { return !k.NoDeposit })
 	if len(waiting) > 0 && !f.withoutDeposit {
 		fmt.Fprintf(cmd.ErrOrStderr(),
-			"warning: no deposit found for %s, such as %s: "+
-				"such keys are not allocated until a deposit is found, or you repeat this with --without-deposit\n",
+			"warning: no deposit found for %s, such as %s: these keys are not allocated until a deposit is found, "+
+				"or you repeat the command with --without-deposit\n",
 			format.Plural(len(waiting), "key"), waiting[0].Pubkey)
 	}
 	return nil
@@ -140,9 +140,10 @@ func (f *confirmStoppedFlags) checkGenesis(ctx context.Context, c *client.Client
 	}
 	genesis := overview.Chain.StartsAt
 	if f.allAdopted && !genesis.IsZero() {
-		return fmt.Errorf("genesis is at %s, so the chain cannot show yet which adopted keys other teams run. "+
-			"A key that signs in two places is slashed: name your own keys as seed:A-B, such as seed:0-63. "+
-			"If all keys of the mnemonic are yours, repeat this with --without-chain-check",
+		return fmt.Errorf("genesis is at %s, so the chain cannot show yet whether other teams run any of the "+
+			"adopted keys. A key that signs in two places is slashed: name your own keys as seed:A-B, such "+
+			"as seed:0-63. If all keys of the mnemonic are yours, repeat the command with "+
+			"--without-chain-check",
 			genesis.Format(time.RFC3339))
 	}
 	// Servers up to version 0.8.0 do not report the genesis time. The field Named, which they would

@@ -59,7 +59,7 @@ Withdrawal credentials have no default, because wrong ones lose the stake.`,
 	flags.StringVar(&f.network, "network", "", "network of the deposits: "+strings.Join(validator.NetworkNames(), ", ")+
 		", or any other name, such as custom, with --fork-version")
 	flags.StringVar(&f.forkVersion, "fork-version", "", "genesis fork version of a custom network")
-	flags.Uint64Var(&f.start, "start", 0, "index in the seed of the first key")
+	flags.Uint64Var(&f.start, "start", 0, "derivation index of the first key")
 	flags.IntVar(&f.count, "count", 0, "number of keys")
 	flags.Uint64Var(&f.amountGwei, "amount-gwei", validator.ActivationGwei, "stake of each key in gwei")
 	flags.StringVar(&f.withdrawalAddress, "withdrawal-address", "", "execution address that receives withdrawals")
@@ -166,8 +166,12 @@ func networkOf(name, forkVersion string) (validator.Network, error) {
 		return validator.Network{Name: name, ForkVersion: version}, nil //nolint:nilerr // a custom network
 	case version != network.ForkVersion:
 		// A deposit that is signed with the wrong fork version is lost.
-		return network, kit.Usagef("--fork-version %s: %s has 0x%x: omit it, or give --network custom",
-			forkVersion, network.Name, network.ForkVersion)
+		return network, kit.Usagef(
+			"--fork-version %s: network %s has fork version 0x%x: omit the flag, or give --network custom",
+			forkVersion,
+			network.Name,
+			network.ForkVersion,
+		)
 	}
 	return network, nil
 }
@@ -181,7 +185,7 @@ func (f *depositDataFlags) credentials(
 	switch {
 	case (f.withdrawalAddress == "") == !f.blsWithdrawal:
 		return nil, sample, kit.Usagef(
-			"give --withdrawal-address or --bls-withdrawal: it decides who can withdraw the stake")
+			"give --withdrawal-address or --bls-withdrawal: the choice determines who can withdraw the stake")
 	case f.blsWithdrawal && f.compounding:
 		return nil, sample, kit.Usagef("--compounding needs --withdrawal-address")
 	case f.blsWithdrawal:
@@ -195,7 +199,7 @@ func (f *depositDataFlags) credentials(
 		return nil, sample, kit.Usagef("--withdrawal-address: %w", err)
 	}
 	if err := network.CheckRecipient(address); err != nil {
-		kit.Warn(cmd, "do not pay this file: --withdrawal-address "+err.Error())
+		kit.Warn(cmd, "do not pay the deposits in this file: --withdrawal-address "+err.Error())
 	}
 	fixed := validator.AddressCredentials(address)
 	if f.compounding {

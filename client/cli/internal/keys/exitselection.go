@@ -140,8 +140,8 @@ func (r *exitRun) warnOfRetired(keys []wire.Key) {
 		if k.ValidatorIndex != nil {
 			name = fmt.Sprintf("validator %d", *k.ValidatorIndex)
 		}
-		kit.Warn(r.cmd, fmt.Sprintf("%s is left out: its key was adopted and then retired, "+
-			"so another team may run it. If it is yours, name it: keysteward keys exit %s%s",
+		kit.Warn(r.cmd, fmt.Sprintf("%s is left out: its key was adopted and then retired, so another team may be "+
+			"running it. If the validator is yours, exit it explicitly: keysteward keys exit %s%s",
 			name, k.Pubkey, flags))
 	}
 }
@@ -192,7 +192,7 @@ func (r *exitRun) lookUpPool() (validators []wire.ExitPreview, _ error) {
 	}
 	if left := total - len(validators); left > 0 || r.count > 0 {
 		r.meter.Say(fmt.Sprintf(
-			"pool %s has %s; left out: %s (no validator index, exported, adopted and retired, or already exiting)",
+			"pool %s has %s; left out: %s (no validator index, exported, retired after adoption, or already exiting)",
 			r.pool, format.Plural(len(validators), "validator"), format.Plural(left, "key")))
 	}
 	return validators, nil

@@ -74,13 +74,13 @@ was refused" in the runbook.
 	flags.Int64Var(&f.validatorIndex, "validator-index", 0,
 		"index of the validator on the beacon chain, for one key (needs --print or --out)")
 	flags.StringVar(&f.capellaVersion, "capella-fork-version", "",
-		"Capella fork version of a custom network (default: that of the servers' beacon node)")
+		"Capella fork version of a custom network (default: reported by the servers' beacon node)")
 	kit.AddPoolFlag(cmd, &f.pool, "select the validators of this pool; with public keys, reject keys of other pools")
 	flags.IntVar(&f.count, "count", 0,
-		"select only this many validators of --pool, lowest validator index first (needs --print or --out)")
+		"number of validators to select from --pool, lowest validator index first (needs --print or --out)")
 	flags.StringVar(&f.out, "out", "", "write the signed exits to this folder instead of submitting them")
 	flags.StringVar(&f.passwordFile, "password-file", "",
-		"file with the password, without a trailing newline, that encrypts the files of --out (EIP-2335)")
+		"file with the password for encrypting the files in --out (EIP-2335); it must have no trailing newline")
 	for _, name := range []string{"count", "out", "password-file"} {
 		// These flags ignore their environment variables, which may have been set for other
 		// commands.
@@ -302,8 +302,9 @@ func (r *exitRun) confirm(validators []wire.ExitPreview) error {
 		return fmt.Errorf("%d of %s cannot exit now: nothing was signed", obstacles, count)
 	}
 	if obstacles > 0 {
-		r.meter.Say(fmt.Sprintf("%d of %s cannot exit now: a signed exit becomes valid once the obstacle has ended, "+
-			"and does not expire (a new validator must be active for 256 epochs on public networks, about 27 hours)",
+		r.meter.Say(fmt.Sprintf("%d of %s cannot exit now: a signed exit becomes valid once its validator is "+
+			"eligible to exit, and does not expire (a new validator must first be active for 256 epochs on "+
+			"public networks, about 27 hours)",
 			obstacles, count))
 	}
 	warnOfValidators(r.cmd, kit.Each(validators, func(v wire.ExitPreview) []string { return v.Warnings }))
@@ -356,8 +357,8 @@ func showDutiesEnd(w io.Writer, validators []wire.ExitPreview) {
 	if last.SyncDutyEndsAt.IsZero() {
 		return
 	}
-	fmt.Fprintf(w, "Keep the validators running until their keys are retired: at least until %s, "+
-		"and until %s if a sync committee needs them. Both are later if the exits have to wait.\n",
+	fmt.Fprintf(w, "Keep the validators running until their keys are retired: at least until %s, and until %s if a "+
+		"sync committee needs them. Both times will be later if the exits are delayed.\n",
 		minuteText(last.ExitsAt), minuteText(last.SyncDutyEndsAt))
 }
 
@@ -445,7 +446,7 @@ func (r *exitRun) recordedExit(
 		return wire.SignedExit{}, failure
 	}
 	return wire.SignedExit{}, fmt.Errorf(
-		"%w; this exit may be recorded, and will be sent if it is: see keysteward keys show",
+		"%w; this exit may be recorded, and in that case it will be sent: see keysteward keys show",
 		failure)
 }
 

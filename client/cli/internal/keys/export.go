@@ -37,8 +37,8 @@ func exportCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "export",
 		Short: "Print deposit_data.json for paid deposits or offered keys",
-		Long: `Print deposit_data.json, in the format of the deposit command line tools. Every signature
-is verified first. A line on stderr says which of two kinds the file is:
+		Long: `Print deposit_data.json, in the format of the deposit command line tools. Every
+signature is verified first. A line on stderr shows which kind of file it is:
 
 --paid     the deposits that the cluster has submitted, ordered by public key. This is a
            record: do not pay it. Planned deposits are omitted, and so are signed ones that
@@ -59,7 +59,7 @@ The default is --offered for a --pool whose payer is external, and otherwise --p
 	flags := cmd.Flags()
 	flags.StringVar(&f.networkName, "network", "", "network_name in the file (default: the servers' network)")
 	flags.StringVar(&f.forkVersion, "fork-version", "",
-		"genesis fork version of a private network (default: that of the servers)")
+		"genesis fork version of a private network (default: the servers' fork version)")
 	flags.StringVar(&f.out, "output-file", "", "write to this new file instead of stdout")
 	flags.BoolVar(&f.paid, "paid", false, "print the deposits that the cluster has paid")
 	flags.BoolVar(&f.offered, "offered", false, "print the deposit data that is to be paid (needs --pool)")

@@ -34,7 +34,8 @@ keysteward keys import.
 
 WARNING: the validators lose stake until they run elsewhere, and a key that signs in two
 places is slashed. A cluster that is restored from an older backup may use the keys again. A
-pod that still asks for as many keys gets others, which can cost deposits.
+pod that still requests the same number of keys gets other keys, which can
+require new deposits.
 
 Steps:
  1. Stop and release the keys' pods, and wait for the end of the quarantine. With --force,
@@ -188,7 +189,11 @@ func (f *exportKeysFlags) export(
 		return fmt.Errorf("%w; nothing was exported", err)
 	}
 	if err != nil {
-		return fmt.Errorf("%w; the keys may be retired already: keep %s to repeat the command", err, f.out)
+		return fmt.Errorf(
+			"%w; the keys may be retired already: keep the folder %s, which is needed to repeat the command",
+			err,
+			f.out,
+		)
 	}
 	defer set.Zero()
 	// A pause can have begun while the command waited for the confirmation.
@@ -201,7 +206,8 @@ func (f *exportKeysFlags) export(
 	}
 	if err != nil {
 		return fmt.Errorf(
-			"%w; the keys are retired, but %s is incomplete: do not use it, and repeat the command with it",
+			"%w; the keys are retired, but %s is incomplete: do not use this folder, and repeat the command with "+
+				"the same --out",
 			err, f.out)
 	}
 	result := kit.Fields{"keys": keys, "out": f.out, "layout": settings.layout}

@@ -52,10 +52,12 @@ until their deposit is final. Keep every file: a restore needs them.
 Until FILE is written, FILE.batch identifies the batch, so repeating an interrupted command
 continues with the same keys. An existing FILE is never replaced.
 
-After a restore, or with a used seed, the cluster may not know all files that were written.
-It would offer their keys a second time, perhaps to another owner. So you must first confirm
-that it knows all files of all pools: give this pool's remaining files with --earlier, or
-give --no-earlier-files. Register the files of other pools with keysteward keys register.
+After a restore, or with a used seed, the cluster may have no record of some
+deposit data files. It would offer their keys a second time, perhaps to another
+owner. You must therefore first confirm that all files of all pools are
+registered: give this pool's remaining files with --earlier, or give
+--no-earlier-files. Register the files of other pools with keysteward keys
+register.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward keys generate --pool lido --count 100 --out lido.json --keys-per-file 25",
@@ -74,9 +76,9 @@ give --no-earlier-files. Register the files of other pools with keysteward keys 
 	f.addPerFileFlag(cmd)
 	flags.StringVar(&f.amount, "amount-eth", "", "ETH of each deposit (default: the pool's amount)")
 	flags.StringArrayVar(&f.earlierFiles, "earlier", nil,
-		"register this earlier deposit_data.json, and confirm that no other is missing (repeatable)")
+		"earlier deposit_data.json to register; this also confirms that no other earlier file is missing (repeatable)")
 	flags.BoolVar(&f.noEarlierFiles, "no-earlier-files", false,
-		"confirm that the cluster knows all deposit data ever generated from its seed")
+		"confirm that all deposit data ever generated from the seed is registered in the cluster")
 	for _, name := range []string{"out", "count", "amount-eth", "earlier", "no-earlier-files"} {
 		kit.WithoutVariable(cmd, name)
 	}
@@ -150,8 +152,10 @@ func (f *generateFlags) storeBatch(wanted batch) (_ batch, fresh bool, _ error) 
 		if stored.AmountGwei != 0 {
 			flags += " --amount-eth " + gweiAsETH(stored.AmountGwei)
 		}
-		err = fmt.Errorf("it belongs to an interrupted command with %s: repeat that command, or name another file",
-			flags)
+		err = fmt.Errorf(
+			"the file belongs to an interrupted command with %s: repeat that command, or choose another --out",
+			flags,
+		)
 	}
 	if err != nil {
 		return stored, false, fmt.Errorf("read %s: %w", name, err)

@@ -36,8 +36,9 @@ validator clients (EIP-3076), complete or minimal. Stop that signer permanently 
 export its file: what it signs later is not in the file. The answer of the keymanager API to
 DELETE /eth/v1/keystores is accepted too.
 
-The cluster keeps the highest slot and epochs of each key, so the command can be repeated, and
-older files do not lower the protection. The remote signer refuses everything up to them.
+The cluster keeps the highest slot and epochs of each key, so the command can be
+repeated, and older files do not lower the protection. The remote signer refuses
+to sign anything up to that slot and those epochs.
 
 Keys that the cluster does not have are left out and reported; import their keystores first.
 The cluster rejects:

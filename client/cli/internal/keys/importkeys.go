@@ -33,12 +33,13 @@ that looks like a key is left out. Keys that the cluster already has do not chan
 command can be interrupted and repeated. Exported keys and retired imported keys return to
 their former pool, unless --pool names another.
 
-Slashing protection in the interchange format of validator clients (EIP-3076) is imported
-with the keys. It is read from --slashing-protection, or else from all such files in the
-given folder or archive. Export it after you have stopped the old validators. The report
-names validators that signed in the file's last 256 epochs, but are neither in the import
-nor in the cluster. They do not affect the exit code, but find their keys before you clear
-the old machine.
+Slashing protection in the interchange format of validator clients (EIP-3076) is
+imported with the keys. It is read from --slashing-protection, or else from all
+such files in the given folder or archive. Export it after you have stopped the
+old validators. The report names validators that signed in the file's last 256
+epochs, but are neither in the import nor in the cluster. These validators do
+not affect the exit code, but you must find their keys before you wipe the old
+machine.
 
 Imported keys are in quarantine: their old validators may still sign, and a key that signs
 in two places is slashed. Stop those validators permanently, delete their keystores, and
@@ -62,9 +63,9 @@ func importCommand(a *kit.App) *cobra.Command {
 	f.Connection.AddTo(cmd, kit.DefaultTimeout)
 	f.Output.AddTo(cmd)
 	cmd.Flags().StringVar(&f.passwordFile, "password-file", "",
-		"file with the password of all keystores (default: the files beside them)")
+		"file with the password of all keystores (default: the password files next to the keystores)")
 	cmd.Flags().StringVar(&f.protection, "slashing-protection", "",
-		"slashing protection file of the old validators (default: those in the folder)")
+		"slashing protection file of the old validators (default: all such files in the folder)")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "decrypt and compare without importing")
 	kit.AddPoolFlag(cmd, &f.pool,
 		"pool that gets the keys (default: the pool \"default\"; "+
@@ -122,8 +123,8 @@ func (f *importFlags) run(cmd *cobra.Command, a *kit.App, path string) (err erro
 		r.warnOfImported(ctx, cmd)
 	}
 	if err == nil && report.Counts[string(wire.ImportResultImported)] > 0 && r.clusterPays(ctx) {
-		fmt.Fprintln(cmd.ErrOrStderr(), "warning: confirm the imported keys before you start pods: "+
-			"until then, the cluster pays deposits for new keys if pods or --spare-keys need more than are free")
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning: confirm the imported keys before you start pods: until then, the "+
+			"cluster pays deposits for new keys if there are too few free keys for the pods or --spare-keys")
 	}
 	if n := r.inOtherPools(f.pool); n > 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(),

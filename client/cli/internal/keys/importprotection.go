@@ -202,7 +202,7 @@ func (r *importRun) importHistories(ctx context.Context, keys []batchKey) error 
 		if result.Result == wire.HistoryResultImported || result.Result == resultEmpty {
 			return
 		}
-		file.Error = "the cluster rejected it for some keys"
+		file.Error = "the cluster rejected the data for some keys"
 		// Importing the same folder a second time should succeed. By then a pod may sign with the
 		// key through the remote signer, and the cluster rejects slashing protection for such a
 		// key. So a rejection for a held key counts as a failure only if the user gave

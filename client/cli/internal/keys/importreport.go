@@ -120,12 +120,14 @@ func (r ImportReport) warnings(g *kit.Grid) {
 		return n
 	}
 	warn(func(row importRow) bool { return row.NoHistory },
-		"without slashing protection: if they ever signed, export it from the stopped validator and repeat the command")
+		"without slashing protection: if these keys ever signed, export their slashing protection from the stopped "+
+			"validator and repeat the command")
 	warn(func(row importRow) bool { return row.NoDeposit },
 		"without a deposit on the cluster's chain: not allocated until a deposit is final, "+
 			"or until you run keysteward keys confirm-stopped --without-deposit")
 	warn(func(row importRow) bool { return row.Disabled },
-		"disabled in the old client: check that they do not run elsewhere, or they are slashed")
+		"disabled in the old client: check that these keys do not run elsewhere, because a key that signs in two "+
+			"places is slashed")
 	failed := warn(func(row importRow) bool { return row.HistoryFailed },
 		"in the cluster without their slashing protection: "+
 			"do NOT run keys confirm-stopped before this command has succeeded")

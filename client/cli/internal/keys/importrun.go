@@ -15,7 +15,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-const reasonInterrupted = "import interrupted: repeat it"
+const reasonInterrupted = "import interrupted: repeat the command"
 
 // noPool is the pool name that the servers report for a key without a pool. Only adopted keys
 // (derived from the seed, with a deposit found on the chain) can lack one.
@@ -261,7 +261,7 @@ func (r *importRun) explainKnown(ctx context.Context, public validator.PublicKey
 		// The key is in the cluster either way, and its slashing protection must follow.
 	case key.State == wire.KeyStateRetired:
 		row.Result = resultRetired
-		row.remark("it can be imported again once all nodes are upgraded and no deposit for it is pending")
+		row.remark("the key can be imported again once all nodes are upgraded and no deposit for it is pending")
 	case key.Imported && key.State == wire.KeyStateResting:
 		row.Result = string(wire.ImportResultImported)
 	}

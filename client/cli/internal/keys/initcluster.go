@@ -90,10 +90,10 @@ func searchNoteFor(status wire.SeedStatus) string {
 	return SearchNote
 }
 
-const genesisWarning = `warning: the servers have no beacon node, so they cannot see genesis validators, which have
-no deposit event. If this mnemonic has any, the cluster can pay for them again and give
-their keys to pods, and they are slashed: restart the servers with --beacon-api before a
-pod asks for keys
+const genesisWarning = `warning: the servers have no beacon node, so they cannot see genesis validators,
+which have no deposit event. If this mnemonic has genesis validators, the
+cluster can pay for them again and give their keys to pods, which gets them
+slashed. Restart the servers with --beacon-api before a pod requests keys
 `
 
 const depositsWarning = `warning: the servers have no execution client, so the search of this mnemonic is

@@ -230,8 +230,9 @@ func (l *keyLookup) resolveValidatorIndex(ctx context.Context, text string) (str
 	}
 	positions := l.byIndex[number]
 	if len(positions) == 0 {
-		return "", fmt.Errorf("%w %s: if you mean the index in the seed (INDEX in keysteward keys list), write "+
-			"%s%[2]s. Otherwise give the whole public key: the servers know validator indexes only with --beacon-api",
+		return "", fmt.Errorf("%w %s: if you mean the seed index (INDEX in keysteward keys list), write %s%[2]s. "+
+			"Otherwise give the whole public key. Validator indexes are available only if the servers run "+
+			"with --beacon-api",
 			errNoIndex, number, seedPrefix)
 	}
 	if len(positions) > 1 {
@@ -242,8 +243,15 @@ func (l *keyLookup) resolveValidatorIndex(ctx context.Context, text string) (str
 		return key, nil
 	}
 	ambiguous := func(meaning, other, way string) error {
-		return fmt.Errorf("%s is the validator index of %s, and %s of %s: write index:%s for the first, or %s",
-			number, key, meaning, other, number, way)
+		return fmt.Errorf(
+			"%s is ambiguous: it is the validator index of %s, and %s of %s: write index:%s for the first key, or %s",
+			number,
+			key,
+			meaning,
+			other,
+			number,
+			way,
+		)
 	}
 	for _, other := range l.beginningWith(number) {
 		if other.Pubkey != key {

@@ -47,7 +47,7 @@ func printKeyHistory(
 	// would count as an attempt to gain access.
 	if key.Ordinal == 0 {
 		g.Note(
-			"Events are shown only to admins and auditors without limits, and need servers of version 0.8.0 or later.")
+			"Events are shown only to unrestricted admins and auditors, and need servers of version 0.8.0 or later.")
 		return
 	}
 	// The search can be slow, so only --timeout limits it. The rest of the description has been

@@ -188,9 +188,8 @@ func (l *keyList) addLines(ctx context.Context, text, label string) error {
 		line, _, _ = strings.Cut(line, "#")
 		has, err := l.addWords(ctx, strings.TrimPrefix(strings.TrimSpace(line), "- "))
 		if bad, ok := errors.AsType[*nameError](err); ok && isFirst && bad.isText {
-			return kit.Usagef("%s, line %d is neither a list of keys nor a header with "+
-				"the column pubkey: in a CSV file, name the column of the public keys pubkey, "+
-				"and make that header the first row", label, number)
+			return kit.Usagef("%s, line %d is neither a list of keys nor a header with the column pubkey: a CSV "+
+				"file must begin with a header row in which the public key column is named pubkey", label, number)
 		}
 		if err != nil {
 			return withPosition(err, fmt.Sprintf("%s, line %d", label, number))
@@ -496,9 +495,9 @@ func (s *seedKeys) positions(r seedRange) (from, to int, err error) {
 	present := sort.Search(len(s.keys)-from, func(i int) bool { return s.keys[from+i].index != r.first+uint64(i) })
 	missing := r.first + uint64(present) //nolint:gosec // not negative
 	if missing <= r.last {
-		return 0, 0, fmt.Errorf("no key of the cluster has the seed index %d: "+
-			"see keysteward keys list. Imported keys have no seed index, "+
-			"and existing validators get one only when the search after keysteward init finds them", missing)
+		return 0, 0, fmt.Errorf("no key of the cluster has the seed index %d: see keysteward keys list. Imported "+
+			"keys have no seed index. Existing validators get a seed index only after they are found by the "+
+			"search that follows keysteward init", missing)
 	}
 	return from, from + int(r.last-r.first) + 1, nil //nolint:gosec // at most len(s.keys)
 }

@@ -91,11 +91,13 @@ func (f *mnemonicFlags) passphrase() (passphrase, error) {
 func checkPassphrase(text string) error {
 	switch {
 	case strings.ContainsAny(text, "\r\n"):
-		return errors.New("more than one line: keep only the passphrase")
+		return errors.New("the file has more than one line: keep only the passphrase")
 	case strings.ContainsFunc(text, isInvisible):
-		return errors.New("invisible character: save it again as plain text")
+		return errors.New("the passphrase contains an invisible character: save it again as plain text")
 	case strings.ContainsRune(text, unicode.ReplacementChar):
-		return errors.New("a character was lost when the file was converted: write it again in UTF-8")
+		return errors.New(
+			"a character was lost when the file's encoding was converted: write the passphrase again in UTF-8",
+		)
 	}
 	return nil
 }

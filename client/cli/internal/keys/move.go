@@ -27,27 +27,31 @@ func moveCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "move PUBLICKEY… --pool NAME",
 		Short: "Move keys to another pool",
-		Long: `Move keys to another pool. That pool's pods then get the keys, and its fee recipient gets
-their fees. Withdrawal credentials do not change. Keys move in batches of up to 1,000, each
-completely or not at all. The keys of one pod are in the same batch, if they fit.
+		Long: `Move keys to another pool. That pool's pods then get the keys, and its fee
+recipient gets their fees. Withdrawal credentials do not change. Keys move in
+batches of up to 1,000, and each batch moves completely or not at all. The keys
+of one pod are in the same batch, if they fit.
 
-WARNING: a pod that uses the remote signer loses the moved keys, and their validators miss
-duties until a pod of the new pool has them. The pod keeps its keys only if all of them
-move, and the new pool allows its namespace. Its next start can cause new deposits, because
-it still asks its former pool for as many keys. A pause of the former pool no longer covers
-the moved keys.
+WARNING: a pod that uses the remote signer loses the moved keys, and their
+validators miss duties until a pod of the new pool has them. The pod keeps its
+keys only if all of them move, and the new pool allows its namespace. The pod's
+next start can cause new deposits, because it still requests the same number of
+keys from its former pool. A pause of the former pool no longer covers the moved
+keys.
 
 Steps:
- 1. Run this command. It lists these effects first, and on a terminal asks for confirmation.
-    If several pods share a manifest, move the keys of all of them.
- 2. Right after the move, and not before, change the pod's manifest: set --pool if the pod
-    has kept its keys, and otherwise lower --keys. After a move to a shared pool, stop and
-    release the pod instead.
+ 1. Run this command. It lists these effects first, and on a terminal asks for
+    confirmation. If several pods share a manifest, move the keys of all of
+    them.
+ 2. Right after the move, and not before, change the pod's manifest: set --pool
+    if the pod has kept its keys, and otherwise lower --keys. After a move to a
+    shared pool, stop and release the pod instead.
 
 A key cannot be moved if:
   - a pod has or requests it as a keystore;
-  - it is being paid for;
-  - it is offered with withdrawal credentials that differ from the new pool's; or
+  - its deposit is being paid;
+  - it is offered with withdrawal credentials that differ from the new pool's;
+    or
   - its pool has "keystores: false" and the new pool does not.
 
 ` + kit.ExitHelp,

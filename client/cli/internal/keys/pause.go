@@ -165,9 +165,9 @@ func (f *pauseFlags) pause(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	if sum.KeystoreKeys > 0 {
 		slices.Sort(sum.KeystorePods)
 		sum.KeystorePods = slices.Compact(sum.KeystorePods)
-		return fmt.Errorf("the remote signer is paused, but that cannot stop %s in keystores: "+
-			"stop the pods that have them, such as %s; if one has already stopped, "+
-			"run keysteward release --confirm-stopped -n NAMESPACE --pod NAME --pod-uid UID",
+		return fmt.Errorf("the remote signer is paused, but that cannot stop %s in keystores: stop the pods that "+
+			"have these keystores, such as %s. If a pod has already stopped, run keysteward release "+
+			"--confirm-stopped -n NAMESPACE --pod NAME --pod-uid UID",
 			format.Plural(sum.KeystoreKeys, "key"), unstoppedPods(sum))
 	}
 	return nil

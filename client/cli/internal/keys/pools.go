@@ -202,14 +202,15 @@ func resultRows(g *kit.Grid, pods []wire.PoolPod) {
 			fractionText(r.Votes-r.WrongHead-r.WrongTarget, r.Votes))
 	}
 	if knowsChain {
-		g.Note("Results are reset when the leader changes. A pod with no block on the chain may be losing blocks.")
+		g.Note("Results are reset when the leader changes. If none of a pod's blocks has reached the chain, the " +
+			"pod may be failing to publish them.")
 	} else {
 		g.Note("No results from the chain yet. " +
 			"If the servers have --beacon-api, this table shows whether blocks reach the chain and votes are correct.")
 	}
 	if slices.ContainsFunc(pods, func(p wire.PoolPod) bool { return p.Results.SoleKeys > 0 }) {
-		g.Note("A pod's sole keys have no other working pod without faults. " +
-			"Before you stop that pod, make sure that a pod without faults can take them over.")
+		g.Note("SOLE KEYS counts the keys that no other working, fault-free pod serves. Before you stop a pod that " +
+			"has such keys, make sure that a pod without faults can take them over.")
 	}
 }
 

@@ -36,10 +36,10 @@ func registerCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "register FILE… --pool NAME",
 		Short: "Register the keys from earlier deposit data files",
-		Long: `Register the keys from files that keysteward keys generate wrote earlier. Use this command
-after a restore, or if the seed was used before. The cluster derives them from its seed
-again, and waits for their deposits. Keys that it knows do not change, so repeating the
-command is safe.
+		Long: `Register the keys from files that keysteward keys generate wrote earlier. Use
+this command after a restore, or if the seed was used before. The cluster
+derives the keys from its seed again, and waits for their deposits. Keys that
+are already registered do not change, so repeating the command is safe.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward keys register lido-1.json lido-2.json --pool lido",
@@ -81,7 +81,7 @@ func (f *registerFlags) run(
 	}
 	keys := kit.Each(deposits, func(d filedDeposit) validator.PublicKey { return d.PublicKey })
 	f.Done(cmd, kit.Fields{"keys": keys, "pool": f.pool},
-		"%s registered; new ones are in pool %s", format.Plural(len(keys), "key"), f.pool)
+		"%s registered; new keys are in pool %s", format.Plural(len(keys), "key"), f.pool)
 	return nil
 }
 
@@ -166,7 +166,8 @@ func (all filedDeposits) checkOwner(pool wire.Pool) error {
 		address, _ := d.Credentials.Address()
 		if text := validator.FormatAddress(address); !strings.EqualFold(text, pool.Spec.WithdrawalAddress) {
 			return fmt.Errorf("%s has the withdrawal address %s, but pool %s has %s: nothing was registered; run "+
-				"keysteward keys register with the file's own pool, or with --force if the pool's address has changed",
+				"keysteward keys register with the pool for which the file was generated, or with --force if "+
+				"the pool's address has changed",
 				d.file, text, pool.Name, pool.Spec.WithdrawalAddress)
 		}
 	}
@@ -186,7 +187,7 @@ func (all filedDeposits) register(ctx context.Context, pool client.Pool, m *kit.
 		return err
 	}
 	i := max(0, slices.IndexFunc(all, func(d filedDeposit) bool { return d.PublicKey.String() == missing[0] }))
-	return fmt.Errorf("key %s of %s was not found among the offered keys of the cluster's seed: "+
-		"give the files in the order in which they were generated, "+
-		"and omit those of other seeds and other programs", missing[0], all[i].file)
+	return fmt.Errorf("key %s of %s was not found among the offered keys of the cluster's seed: give the files in "+
+		"the order in which they were generated, and omit files that were generated from another seed or by "+
+		"another program", missing[0], all[i].file)
 }

@@ -53,9 +53,9 @@ Steps for --confirm-stopped:
 	flags := cmd.Flags()
 	flags.StringVar(&f.pod, "pod", "", "pod, in place of the argument: NAME or NAMESPACE/NAME")
 	flags.StringVarP(&f.namespace, "namespace", "n", "default", "pod namespace")
-	flags.StringVar(&f.podUID, "pod-uid", "", "pod UID (default: the pod that has the name now)")
+	flags.StringVar(&f.podUID, "pod-uid", "", "pod UID (default: the UID of the current pod with that name)")
 	flags.Int64Var(&f.fence, flagFence, 0,
-		"fencing token of the allocation; 0 withdraws a waiting request (default: the current one)")
+		"fencing token of the allocation; 0 withdraws a waiting request (default: the current fencing token)")
 	flags.BoolVar(&f.confirmStopped, "confirm-stopped", false, "confirm that the holder is stopped permanently")
 	return cmd
 }
@@ -85,9 +85,9 @@ func (f *releaseFlags) check(cmd *cobra.Command) error {
 		return client.CheckPodUID(f.podUID)
 	}
 	if f.confirmStopped {
-		return kit.Usagef("--confirm-stopped needs --pod-uid (or the environment variable %s), "+
-			"the UID of the stopped pod: `keysteward assignments` shows it. "+
-			"Another pod may have the name by now", kit.EnvName("pod-uid"))
+		return kit.Usagef("--confirm-stopped needs --pod-uid (or the environment variable %s), the UID of the "+
+			"stopped pod: `keysteward assignments` shows it. The name alone is not enough, because a new pod "+
+			"may have the same name", kit.EnvName("pod-uid"))
 	}
 	return nil
 }
@@ -126,7 +126,8 @@ func (f *releaseFlags) removeFromPool(ctx context.Context, cmd *cobra.Command, c
 	switch {
 	case err == nil:
 		f.Done(cmd, f.result(f.podUID, "removed", nil),
-			"pod %s/%s was removed from its shared pool; if it still runs it joins again, so stop or pause it",
+			"pod %s/%s was removed from its shared pool; stop or pause the pod if it is still running, or it will "+
+				"join again",
 			f.namespace, f.pod)
 	case f.podUID != "" && client.IsType(err, client.TypeNotFound):
 		return f.withoutKeys(ctx, cmd, c)

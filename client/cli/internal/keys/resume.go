@@ -31,21 +31,21 @@ func resumeCommand(a *kit.App) *cobra.Command {
 		Short: "Resume deposits that were stopped or held",
 		Long: `Resume deposits that were stopped or held.
 
-Use this command when keysteward status reports deposits-stopped, and you have dealt with
-the cause.
+Use this command when keysteward status reports deposits-stopped, and you have
+dealt with the cause.
 
-WARNING: resuming ends every stop of an account, whatever its reason, and a deposit cannot
-be undone.
+WARNING: resuming clears every reason for which an account's deposits were
+stopped, and a deposit cannot be undone.
 
 Steps:
  1. Read the reasons in keysteward deposits list.
- 2. If another party used the funding account, find out who has its key. If the key was
-    stolen, do not resume: move the money and give Keysteward another account
-    (--funding-keystore).
- 3. If the chain runs a fork that this version does not know, upgrade, or make sure that the
-    fork does not change deposits.
- 4. If payments are held after a restore, check in keysteward restore status what would be
-    paid. Resuming ends that hold for all accounts.
+ 2. If another party used the funding account, find out who has its key. If the
+    key was stolen, do not resume: move the money and give Keysteward another
+    account (--funding-keystore).
+ 3. If the chain runs a fork that is unknown to this version, upgrade, or make
+    sure that the fork does not change deposits.
+ 4. If payments are held after a restore, check in keysteward restore status
+    what would be paid. Resuming ends that hold for all accounts.
  5. Run this command.
 
 For other reasons, see "Deposits are stopped" in the runbook.
@@ -55,7 +55,7 @@ For other reasons, see "Deposits are stopped" in the runbook.
 		RunE: f.With(a, f.run),
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
-	cmd.Flags().StringVar(&f.account, "account", "", "resume only this funding account (default: all stopped ones)")
+	cmd.Flags().StringVar(&f.account, "account", "", "funding account to resume (default: all stopped accounts)")
 	return cmd
 }
 
@@ -87,8 +87,11 @@ func (f *resumeFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 		lines = append(lines, "deposits resumed; they were stopped because: "+account.Stop.Reason)
 	}
 	if why := before.Waiting; why.Code != "" && why.Code != reasonStopped {
-		lines = append(lines, fmt.Sprintf("deposits wait for another reason (%s), and continue automatically: %s",
-			why.Code, why.Detail))
+		lines = append(
+			lines,
+			fmt.Sprintf("deposits are waiting for another reason (%s), and will continue automatically: %s",
+				why.Code, why.Detail),
+		)
 	}
 	if len(lines) == 0 {
 		lines = []string{"deposits were not stopped"}
@@ -117,7 +120,7 @@ func (f *resumeFlags) resume(
 		}
 	}
 	if needsConfirmation {
-		const warning = "Resuming ends all these stops, and a deposit cannot be undone."
+		const warning = "Resuming clears all of these reasons for stopping deposits, and a deposit cannot be undone."
 		//nolint:contextcheck // The question uses the command's context.
 		if kit.ConfirmByWord(cmd, warning, "resume", "deposits") != nil {
 			return fmt.Errorf("not confirmed: the deposits of %s stay stopped", account.Address)

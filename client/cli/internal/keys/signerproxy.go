@@ -50,25 +50,29 @@ func SignerProxyCommand(a *kit.App) *cobra.Command {
 sidecar of the validator client, which then uses ` + defaultSignerURL + ` as its
 Web3Signer.
 
-Validator clients send no token and do not repeat a failed request. The proxy adds the
-token, and asks the next node if one does not answer or fails, for up to 2.5 s in total.
-This is safe: the cluster never signs two conflicting messages. Requests are limited to 32
-MiB.
+Validator clients send no token and do not repeat a failed request. The proxy
+adds the token, and tries the next node if a node does not answer or fails, for
+up to 2.5 s in total. This is safe: the cluster never signs two conflicting
+messages. Requests are limited to 32 MiB.
 
-A pod authenticates with its projected service-account token. Outside Kubernetes use an
-access token for this pod (keysteward tokens create --pod), or a client certificate, with
-the --pod-uid that requested the keys. Every answer other than 200 is logged with its
-reason, at most once in 10 s for each status.
+A pod authenticates with its projected service-account token. Outside
+Kubernetes, use an access token for this pod (keysteward tokens create --pod) or
+a client certificate, and give the --pod-uid that requested the keys. Every
+answer other than 200 is logged with its reason, at most once in 10 s for each
+status.
 
-With --pool the pod joins a shared pool. Through --keymanager-url the proxy keeps the
-client's keys equal to the pod's share, and their fee recipient, gas limit, graffiti and
-builders equal to the pool's. Without that URL the client must poll its public keys. Without
---pool the share is the pod's allocation. When the proxy of a shared pool is told to stop,
-it keeps signing until other pods serve its keys, for at most four epochs: stop the client
-after the proxy. A second signal ends the proxy at once.
+With --pool, the pod joins a shared pool and is assigned a share of its keys.
+Without --pool, the pod's share is its allocation. With --keymanager-url, the
+proxy keeps the validator client's keys in sync with that share, and applies the
+pool's fee recipient, gas limit, graffiti and builders to them. Without that
+URL, the validator client must poll the proxy for its public keys.
 
-Anyone who can reach --listen can sign with the pod's keys. So it must be a loopback
-address, unless you give --listen-any-address.`,
+After a stop signal, the proxy of a shared pool keeps signing until other pods
+serve its keys, for at most four epochs. Stop the validator client only after
+the proxy has exited. A second signal ends the proxy at once.
+
+Anyone who can reach --listen can sign with the pod's keys. It must therefore be
+a loopback address, unless you give --listen-any-address.`,
 		Example: `  keysteward signer-proxy --signer https://n1:9000,https://n2:9000,https://n3:9000 \
     --token-file /var/run/secrets/keysteward/token --ca-file ca.crt
   keysteward signer-proxy --signer https://n1:9000,https://n2:9000,https://n3:9000 \
@@ -246,9 +250,11 @@ func (f *signerProxyFlags) addShareFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.share.Pool, "pool", "", "shared pool to join")
 	flags.StringVar(&f.share.Node, "node", "",
-		"machine on which the pod runs; copies of a key go to different machines (default: from the pod's token)")
+		"name of the machine on which the pod runs; pods that serve the same key are chosen from different "+
+			"machines (default: from the pod's token)")
 	flags.StringVar(&f.share.Group, "group", "",
-		"group of the pod, from the pool's shared.groups; copies of a key go to different groups")
+		"group of the pod, from the pool's shared.groups; pods that serve the same key are chosen from different "+
+			"groups")
 	flags.StringVar(&f.share.KeymanagerURL, "keymanager-url", "",
 		"URL of the validator client's keymanager API, to add and remove its keys")
 	flags.StringVar(&f.share.KeymanagerTokenFile, "keymanager-token-file", "",
@@ -260,7 +266,7 @@ func (f *signerProxyFlags) addShareFlags(cmd *cobra.Command) {
 	flags.StringVar(&f.health, "health", "",
 		"listen address for the read-only endpoints /readyz, /covered and /metrics")
 	flags.BoolVar(&f.leave, "leave", false,
-		"make the proxy at --listen leave its pool, and wait until the validator client may stop")
+		"make the proxy at --listen leave its pool, and wait until it is safe to stop the validator client")
 	flags.BoolVar(&f.operations, "operations", false,
 		"forward requests without naming a pod, so that tools can sign exits and deposits "+
 			"(needs --signer-operations on the servers)")

@@ -66,7 +66,8 @@ func (f *stakeFlags) addTo(cmd *cobra.Command) {
 	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	flags.BoolVar(&f.print, "print", false, "print the transaction for a wallet as JSON, and send nothing")
 	flags.BoolVar(&f.wait, "wait", false,
-		"wait until the transaction is finalized, and the beacon chain has accepted or ignored a request")
+		"wait until the transaction is finalized and, for a withdrawal or consolidation request, until the beacon "+
+			"chain has accepted or ignored it")
 }
 
 // defaultChangeID derives the ID of a change from its operation. The result must stay the same in
@@ -191,13 +192,13 @@ func (f *stakeFlags) await(ctx context.Context, cmd *cobra.Command, c *client.Cl
 		select {
 		case <-ctx.Done():
 			state := strings.TrimSuffix(string(s.State)+": "+s.Reason, ": ")
-			return fmt.Errorf("%w: still %s: %w; %s continues: see keysteward deposits changes",
+			return fmt.Errorf("%w: still %s: %w; the change with ID %s continues: see keysteward deposits changes",
 				client.ErrOutcomeUnknown, state, ctx.Err(), id)
 		case <-time.After(stakePoll):
 		}
 		s, err = c.StakeChange(ctx, id)
 		if err != nil {
-			return fmt.Errorf("%w: %w; %s continues: see keysteward deposits changes",
+			return fmt.Errorf("%w: %w; the change with ID %s continues: see keysteward deposits changes",
 				client.ErrOutcomeUnknown, err, id)
 		}
 	}

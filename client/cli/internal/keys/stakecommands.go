@@ -65,9 +65,10 @@ retired.
 func consolidateCommand(a *kit.App) *cobra.Command {
 	var into string
 	cmd := stakeCommand(a, "consolidate PUBLICKEY --into PUBLICKEY", "Move the stake of a validator to another one", `
-The first validator exits permanently (EIP-7251): keep it running until its key is retired. A pod
-that still asks for as many keys then gets another one, which can cost a deposit. The target
-must be a compounding validator of this cluster with the same withdrawal address.
+The first validator exits permanently (EIP-7251): keep it running until its key
+is retired. If its pod still requests the same number of keys, the pod then gets
+another key, which can cost a deposit. The target must be a compounding
+validator of this cluster with the same withdrawal address.
 `+ownerHelp, func(op *wire.StakeOperation) error {
 		target, err := validator.ParsePublicKey(into)
 		if err != nil {

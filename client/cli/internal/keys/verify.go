@@ -36,14 +36,16 @@ func verifyCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify --execution-rpc URL",
 		Short: "Compare the cluster's deposits with the chain",
-		Long: `Compare the cluster's deposits with the chain and print every difference: missing, repeated
-and third-party deposits, other amounts, credentials or signatures, and unexplained nonces
-of funding accounts. The exit code is 0 only if there is no difference.
+		Long: `Compare the cluster's deposits with the chain and print every difference:
+missing, repeated and third-party deposits; mismatched amounts, credentials or
+signatures; and unexplained nonces of funding accounts. The exit code is 0 only
+if there is no difference.
 
-The command itself reads the chain, so the execution client need not be the one that the
-cluster uses. It must keep all logs of the deposit contract. Pending deposits can differ
-briefly; they are rechecked for the time of --settle. Failed requests are repeated for two
-minutes. Progress goes to standard error.
+The command reads the chain directly, so you can use a different execution
+client than the cluster does. That client must keep all logs of the deposit
+contract. Pending deposits can differ briefly, so they are rechecked for the
+duration of --settle. Failed requests are repeated for two minutes. Progress
+goes to standard error.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward deposits verify --execution-rpc http://127.0.0.1:8545",
@@ -59,7 +61,7 @@ minutes. Progress goes to standard error.
 	flags.StringVar(&f.headersFile, "execution-rpc-headers-file", "",
 		"file with HTTP headers for the execution client, one \"Name: value\" per line")
 	flags.StringVar(&f.contract, "deposit-contract", "",
-		"address of the deposit contract (default: that of the public network)")
+		"address of the deposit contract (default: the public network's contract)")
 	flags.StringVar(&f.forkVersion, "fork-version", "",
 		"genesis fork version, to verify signatures on a private network")
 	flags.Uint64Var(&f.startBlock, "deposit-start-block", 0, "first block to read")

@@ -106,7 +106,7 @@ func commandExists(cmd *cobra.Command, path []string) error {
 func RejectEmptyLimits(cmd *cobra.Command, flags ...string) error {
 	for _, name := range flags {
 		if flag := cmd.Flags().Lookup(name); flag.Changed && flag.Value.String() == flag.DefValue {
-			return Usagef("--%s is empty: omit it for no limit", name)
+			return Usagef("--%s is empty: give a value, or omit the flag for no limit", name)
 		}
 	}
 	return nil

@@ -63,7 +63,7 @@ func (n *Connection) AddTo(cmd *cobra.Command, timeout time.Duration) {
 	flags.StringSliceVar(&n.Servers, "server", nil,
 		"URLs of members, separated by commas; the other members are discovered through them")
 	flags.StringVar(&n.TokenFile, "token-file", "",
-		"file with the bearer token (default: KEYSTEWARD_TOKEN, or the context's)")
+		"file with the bearer token (default: KEYSTEWARD_TOKEN, or the context's token)")
 	flags.StringVar(&n.CAFile, "ca-file", "",
 		"PEM file with the CAs of the servers' certificates (default: the system's)")
 	flags.StringVar(&n.Cert, "client-cert", "",

@@ -122,9 +122,9 @@ func (c *epochChart) blankRows(blank []wire.ObjectHealth) []string {
 	}
 	first := blank[0]
 	name := c.name(wire.EpochRow{Object: first}, first.Namespace != "default")
-	text := name + " has no known epoch: " + first.Health.State.Label()
+	text := name + " has no data for any epoch: " + first.Health.State.Label()
 	if len(blank) > 1 {
-		text = name + " and " + format.Plural(len(blank)-1, "other row") + " have no known epoch."
+		text = name + " and " + format.Plural(len(blank)-1, "other row") + " have no data for any epoch."
 	}
 	return Wrap(text, c.Width)
 }

@@ -60,7 +60,8 @@ func AddContextFlag(cmd *cobra.Command) {
 		return
 	}
 	var own pflag.FlagSet
-	own.String(FlagContext, "", "servers and credentials from keysteward login (default: the current context)")
+	own.String(FlagContext, "", "name of a context, which holds the servers and credentials saved by keysteward "+
+		"login (default: the current context)")
 	added := own.Lookup(FlagContext)
 	existing := flags.Lookup(FlagContext)
 	if existing == nil {
@@ -69,7 +70,7 @@ func AddContextFlag(cmd *cobra.Command) {
 	}
 	flags.AddFlag(&pflag.Flag{Name: FlagKubeContext, Value: existing.Value, Usage: existing.Usage})
 	existing.Value = added.Value
-	existing.Usage = added.Usage + "; with --server: the same as --kube-context"
+	existing.Usage = added.Usage + "; if --server is given, this flag is an alias for --kube-context"
 }
 
 // KeepKubeContext treats --context as --kube-context if --server is given too. This keeps scripts

@@ -36,7 +36,7 @@ func (s Saved) LoginCommand() string {
 func (s Saved) find(file *contexts.File) (contexts.Context, error) {
 	c, _ := file.Get(s.Name)
 	if !c.SSO || !slices.Equal(c.Servers, s.Servers) {
-		return c, fmt.Errorf("this kubeconfig needs a sign-in on this computer: run %s", s.LoginCommand())
+		return c, fmt.Errorf("this kubeconfig requires you to sign in on this computer: run %s", s.LoginCommand())
 	}
 	return c, nil
 }
@@ -76,7 +76,7 @@ func (s Saved) Renew(
 	case token != "" && token != ended:
 		return nil
 	case !first:
-		return fmt.Errorf("the sign-in of another command has failed: run %s", s.LoginCommand())
+		return fmt.Errorf("another command was already signing in, and that sign-in failed: run %s", s.LoginCommand())
 	}
 	if err := s.failedSignIn(); err != nil {
 		return err

@@ -36,7 +36,7 @@ type Browser struct {
 func (b *Browser) AddTo(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&b.onlyPrint, "no-browser", false, "print the sign-in address instead of opening a browser")
 	cmd.Flags().Uint16Var(&b.port, "sso-port", 0,
-		"port of 127.0.0.1 to which the browser returns after signing in (default: a free one)")
+		"port on 127.0.0.1 to which the browser is redirected after sign-in (default: any free port)")
 }
 
 // SignIn returns a new session. It uses the servers and the CA of the connection, and none of its

@@ -93,7 +93,7 @@ func (f *finder) examineArchive(one file, r Reader, head []byte) bool {
 }
 
 func (a *archive) unpack(read func() error) {
-	var err error = archiveError(fmt.Sprintf("more than %d archives inside each other", maxNesting))
+	var err error = archiveError(fmt.Sprintf("archives are nested more than %d deep", maxNesting))
 	if a.nesting <= maxNesting {
 		err = read()
 	}

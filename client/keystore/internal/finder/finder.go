@@ -32,7 +32,7 @@ var standardLimits = limits{files: 200_000, depth: 32, unpacked: 128 << 20}
 
 // ErrLimit is wrapped by the error of a search that finds too many files, or folders that are
 // nested too deeply.
-var ErrLimit = errors.New("give a folder that is closer to the keys")
+var ErrLimit = errors.New("narrow the search to the folder that contains the keys")
 
 // Format is the way a Key is stored.
 type Format uint8

@@ -66,7 +66,7 @@ func (t *keyTraces) scanRest(head []byte, rest io.Reader, limit int64) error {
 		}
 		copy(window, window[headSize:])
 	}
-	return fmt.Errorf("more than %d MiB of text, which may contain keys: move it away", limit>>20)
+	return fmt.Errorf("more than %d MiB of text, which may contain keys: move the file away", limit>>20)
 }
 
 func (t *keyTraces) scan(raw []byte) {

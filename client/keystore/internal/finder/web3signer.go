@@ -141,7 +141,8 @@ func (f *finder) markNotLoaded() {
 }
 
 func (w *web3SignerFiles) whyNotLoaded(key *Key) string {
-	reason := "no configuration names this keystore (unless --keystores-path loads it)"
+	reason := "no Web3Signer configuration file refers to this keystore (it may still be loaded through " +
+		"--keystores-path)"
 	for _, file := range w.namedBy[key] {
 		reason = w.faultOf(file)
 		if reason == "" {
@@ -162,7 +163,7 @@ func (w *web3SignerFiles) faultOf(file string) string {
 	for folder := filepath.Dir(file); folder != filepath.Dir(folder); {
 		folder = filepath.Dir(folder)
 		if w.folders[folder] {
-			return "its configuration is in a subfolder of the other configurations"
+			return "its configuration file is in a subfolder of the folder that has the other configuration files"
 		}
 	}
 	return ""
@@ -171,7 +172,7 @@ func (w *web3SignerFiles) faultOf(file string) string {
 func faultOfName(file string) string {
 	switch base := filepath.Base(file); {
 	case !yamlName.MatchString(base):
-		return "the name of its configuration does not end in .yaml or .yml"
+		return "the name of its configuration file does not end in .yaml or .yml"
 	case strings.HasPrefix(base, "."):
 		return "its configuration is a hidden file"
 	}

@@ -64,7 +64,7 @@ func (s *spec) read(body []byte, name Type, payload schema, network Network) (*M
 		return nil, &Error{
 			Kind:   Malformed,
 			Field:  s.payload,
-			Detail: r.doubt + ", and no signingRoot confirms its layout: upgrade Keysteward",
+			Detail: r.doubt + ", and the request has no signingRoot to verify the message's layout: upgrade Keysteward",
 		}
 	}
 	return message, nil

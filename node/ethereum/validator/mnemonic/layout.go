@@ -98,7 +98,10 @@ func orderByNumbers(words []string, labels []label) ([]string, error) {
 			l.next = i
 		}
 		if _, taken := numbers[l.next]; taken || l.next == len(words) {
-			return nil, fmt.Errorf("a number has no word, after %d words: add the word or remove the number", l.next)
+			return nil, fmt.Errorf(
+				"a number without a word follows the first %d words: add the word or remove the number",
+				l.next,
+			)
 		}
 		numbers[l.next] = l.number - first
 	}
@@ -114,8 +117,11 @@ func orderByNumbers(words []string, labels []label) ([]string, error) {
 		place++
 	}
 	if missing := slices.Index(sorted, ""); missing >= 0 {
-		return nil, fmt.Errorf("found %d words, but none with number %d: number each word once, and remove other text",
-			len(words), missing+first)
+		return nil, fmt.Errorf(
+			"found %d words, but no word with number %d: number each word once, and remove other text",
+			len(words),
+			missing+first,
+		)
 	}
 	return sorted, nil
 }

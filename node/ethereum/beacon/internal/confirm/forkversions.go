@@ -74,10 +74,11 @@ func NewForkVersions(
 	}
 	enforced := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "keysteward_enforced_fork_epoch",
-		Help: "Epoch of the latest fork from which the signer refuses the previous fork version, or -1 if none.",
+		Help: "Epoch of the latest enforced fork, or -1 if none. From this epoch on, the signer refuses the " +
+			"previous fork version.",
 	}, f.enforcedEpoch)
 	if err := n.Config.Metrics.Register(enforced); err != nil {
-		return nil, fmt.Errorf("metric of fork versions: %w", err)
+		return nil, fmt.Errorf("register fork version metric: %w", err)
 	}
 	return f, nil
 }

@@ -157,7 +157,7 @@ func (r *VoteReader) ask(ctx context.Context, q VoteQuery) (*Vote, error) {
 	hasSource := source.Epoch != nil && source.Root != nil
 	hasTarget := target.Epoch != nil && target.Root != nil
 	if !hasSource || !hasTarget || uint64(*target.Epoch) != epoch {
-		return nil, fmt.Errorf("the attestation data of beacon node %s lacks a source, or a target in epoch %d",
+		return nil, fmt.Errorf("the attestation data of beacon node %s has no source, or has no target in epoch %d",
 			r.client.Origin, epoch)
 	}
 	return &Vote{

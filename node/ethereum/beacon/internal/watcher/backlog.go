@@ -115,7 +115,7 @@ func (w *Watcher) shouldRetry(ctx context.Context) bool {
 func (w *Watcher) skipHalf(present uint64, reason error) {
 	next := max(w.next+1, (w.next+present-inclusionEpochs)/2)
 	if reason == nil {
-		reason = errors.New("the beacon node lacks the blocks")
+		reason = errors.New("the beacon node does not have the blocks of these epochs")
 	}
 	w.log.Warn("epochs not read from the beacon chain", "first", w.next, "last", next-1, "reason", reason)
 	w.next = next

@@ -22,7 +22,7 @@ func newDutyMetrics(registry prometheus.Registerer) (*dutyMetrics, error) {
 	m := &dutyMetrics{
 		duties: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "keysteward", Name: "chain_duties_total",
-			Help: "Attestations, proposals and sync committee messages as the beacon chain recorded them.",
+			Help: "Attestations, proposals and sync committee messages, by their result on the beacon chain.",
 		}, []string{"pool", "pod_namespace", "pod_name", "duty", "result"}),
 		payments: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "keysteward", Name: "chain_doubtful_payments_total",

@@ -15,5 +15,5 @@ func (w *Watcher) adviceOnFewVotes() string {
 	if w.mayWaitForOurKeys() {
 		return "wait, or make sure that the validators are stopped and confirm with --without-chain-check"
 	}
-	return "compare with a beacon node of another client, and wait until most validators vote"
+	return "compare with a beacon node that runs a different client, and wait until most validators vote"
 }

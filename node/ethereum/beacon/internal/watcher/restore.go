@@ -108,9 +108,9 @@ func (w *Watcher) checkInactive(view *fsm.View, keys []*fsmpb.Key, now time.Time
 	evidence := w.sinceRestore.Load()
 	if evidence == nil || evidence.epoch < first || evidence.epoch+inclusionEpochs < w.clock.EpochAt(now) {
 		if s := w.Summary(); s != nil && s.Standstill != nil {
-			return fmt.Errorf("%w: %v, so the chain cannot show that they are stopped: "+
-				"if the chain needs these keys to produce blocks, make sure that no other validator has them, "+
-				"and confirm with --without-chain-check", ErrRunning, s.Standstill)
+			return fmt.Errorf("%w: %v, so it cannot show whether those validators have stopped. If the chain needs "+
+				"these keys to produce blocks, make sure that no other validator has the keys, and confirm "+
+				"with --without-chain-check", ErrRunning, s.Standstill)
 		}
 		if due := w.clock.TimeOf((first+1)*w.clock.PerEpoch + restoreSlots); now.Before(due) {
 			return fmt.Errorf("%w: wait until %s, when the first full epoch after the restore can be checked",

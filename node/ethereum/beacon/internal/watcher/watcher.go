@@ -232,7 +232,7 @@ func headOf(ctx context.Context, c *beaconapi.Client) (beaconapi.Header, error) 
 	defer cancel()
 	head, exists, err := c.Header(ctx, beaconapi.StateHead)
 	if err == nil && !exists {
-		err = fmt.Errorf("beacon node %s does not serve the header of its head", c.Origin)
+		err = fmt.Errorf("beacon node %s did not return the header of its head block", c.Origin)
 	}
 	return head, err
 }

@@ -84,7 +84,11 @@ func (w *chainWindow) moveTo(
 			return nil, err
 		}
 		if !exists && added == nil {
-			return nil, fmt.Errorf("beacon node %s does not serve its own block %s", c.Origin, root.String())
+			return nil, fmt.Errorf(
+				"beacon node %s did not return block %s, which is part of its own chain",
+				c.Origin,
+				root.String(),
+			)
 		}
 		if !exists {
 			break
