@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -232,14 +231,10 @@ func (n *Node) awaitRunning() error {
 	case <-done:
 		return nil
 	case <-time.After(n.cfg.CommitTimeout):
-		return fmt.Errorf(
-			"%w: %s",
-			errStuck,
-			cmp.Or(
-				n.activeControllers(),
-				"no controller is running, but Raft never returned the result of a log entry",
-			),
-		)
+		if controllers := n.activeControllers(); controllers != "" {
+			return fmt.Errorf("%w: %s", errStuck, controllers)
+		}
+		return errors.New("shutdown timed out: Raft never returned the result of a log entry")
 	}
 }
 

@@ -68,7 +68,7 @@ func TestLeaseBeginsRenewsAndExpires(t *testing.T) {
 	}
 	require.Equal(t, wire.ProofKind("lease_expired"), status().Proof.Kind)
 	require.Zero(t, status().LeaseEndsInMs)
-	require.Equal(t, []string{"1m0s more of cluster time"}, status().Rest.EndedBy)
+	require.Equal(t, []string{"another 1m0s of cluster time"}, status().Rest.EndedBy)
 }
 
 func TestLeasesAreOffByDefault(t *testing.T) {

@@ -81,7 +81,7 @@ func TestQuarantineAfterRelease(t *testing.T) {
 	s = read[wire.PodStatus](t, h.get("/v1/allocations/default/web-0"))
 	require.Equal(
 		t,
-		"6m24s more of cluster time have passed; termination was proven by the-operator",
+		"another 6m24s of cluster time has passed; termination was proven by the-operator",
 		s.Allocation.RestsUntil,
 	)
 	h.node.Must(fsmpb.NewCommand(&fsmpb.Tick{ElapsedMs: 60_000}))

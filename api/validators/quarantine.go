@@ -43,7 +43,7 @@ func RestsUntil(m *fsmpb.Meta, a *fsmpb.Allocation) string {
 	if a.GetProof() == nil {
 		return "there is proof of termination, such as " + strings.Join(quarantineEndings(m, a), ", or ")
 	}
-	return quarantineEndings(m, a)[0] + " have passed; termination was proven by " + a.GetProof().GetBy()
+	return quarantineEndings(m, a)[0] + " has passed; termination was proven by " + a.GetProof().GetBy()
 }
 
 // quarantineEndings lists the events that would end a quarantine, the most likely first. The same
@@ -53,7 +53,7 @@ func quarantineEndings(m *fsmpb.Meta, a *fsmpb.Allocation) []string {
 		return (time.Duration(httpserver.Int(at-min(at, m.GetClusterTimeMs()))) * time.Millisecond).Round(time.Second)
 	}
 	if a.GetProof() != nil {
-		return []string{fmt.Sprintf("%s more of cluster time", left(a.GetFreeAtMs()))}
+		return []string{fmt.Sprintf("another %s of cluster time", left(a.GetFreeAtMs()))}
 	}
 	if a.GetRemote() && a.GetCode() == podproof.CodeRestored {
 		return []string{"the confirmation of the restore"}

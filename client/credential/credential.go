@@ -15,7 +15,7 @@ import (
 )
 
 // ErrKubeconfig is wrapped if a kubeconfig lacks a valid certificate and matching key.
-var ErrKubeconfig = errors.New("no usable certificate in the kubeconfig")
+var ErrKubeconfig = errors.New("no usable credential in the kubeconfig")
 
 // Credential is a certificate with its intermediate certificates, and its private key, both in PEM.
 // It prints as "[redacted]".
@@ -61,7 +61,7 @@ func newCredential(certificate, key []byte, token string) (Credential, error) {
 	if token != "" && len(certificate) == 0 {
 		issued, expires := kubeconfig.TokenValidity(token)
 		if issued.IsZero() || expires.IsZero() {
-			return Credential{}, fmt.Errorf("%w: its token has no lifetime", ErrKubeconfig)
+			return Credential{}, fmt.Errorf("%w: the token has no issue time or no expiration time", ErrKubeconfig)
 		}
 		return Credential{Token: token, NotBefore: issued, NotAfter: expires}, nil
 	}

@@ -240,8 +240,9 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"restore-replaces-cluster": "cluster {cluster} has keys, deposits or clouds, which the restore would replace " +
 		"with a backup of another cluster, {backup}",
 	"restore-unconfirmed": "restore {restore} is not confirmed: see keysteward restore status",
-	"resume-outdated": "funding account {account} has transactions that you have not confirmed: " +
-		"deposits stopped because of nonces below {stopped}, but you confirmed only those below {confirmed}: {reason}",
+	"resume-outdated": "funding account {account} has transactions that you have not confirmed " +
+		"(its next nonce is at least {stopped}, not {confirmed}): check them, then resume again; " +
+		"deposits stopped because: {reason}",
 	"retire-reason-invalid": "invalid reason to retire a key: {reason}",
 	"revision-invalid":      "revision {revision} cannot have been applied: the newest revision is {wanted}",
 	"search-finished":       "the search for deposits is finished",
@@ -312,8 +313,8 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"export-blocked": "the validator client that used key {key} before a restore or the key's retirement may still " +
 		"be running (see keysteward keys show): stop that client, then run keysteward resume " +
 		"--confirm-stopped with this key",
-	"export-waits": "another validator may have signed with key {key} within the time set by the servers' " +
-		"--rest-after-proof: keysteward keys show prints when the wait ends",
+	"export-waits": "cannot export key {key} yet: another validator client may have signed with it recently " +
+		"(the servers' --rest-after-proof sets the wait): see keysteward keys show for the end of the wait",
 	"move-allows-keystores": "key {key} is in pool {from}, " +
 		"which has spec.keystores false, and pool {to} allows keystores: " +
 		"an admin of the whole cluster must change one of the pools first",

@@ -49,7 +49,7 @@ func restoreDialog(r Request) (*Dialog, error) {
 	confirmation := wire.RestoreWord{Number: number, ValidatorsStopped: true, HoldDeposits: r.View.CanHoldPayments()}
 	payments := "It also pays deposits again."
 	if confirmation.HoldDeposits {
-		payments = "It makes no new deposits until you also resume deposits."
+		payments = "It makes no new deposits or stake changes until you also resume deposits."
 	}
 	for pool := range r.View.Pools() {
 		if fsm.FeeRecipientReverted(pool) {

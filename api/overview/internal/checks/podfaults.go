@@ -129,7 +129,7 @@ func wrongVotesItem(g beacon.Group) Item {
 func lostBlockItem(p *fsmpb.Pod, r *shares.Results) Item {
 	it := podItem(BlockLost, p, r.Lost.First)
 	it.Title = it.Object + " lost a block"
-	it.Text = fmt.Sprintf("The chain lacks the block or the payload of %s signed for this pod, the last in slot %d.",
+	it.Text = fmt.Sprintf("This pod had %s signed, but the block or its payload is not on the chain (last: slot %d).",
 		format.Plural(r.Lost.Count, "proposal"), r.Lost.LastSlot)
 	if r.GoesLast {
 		it.Text += " Another pod with the same key now gets priority, unless its request arrives more than 500 ms " +

@@ -82,7 +82,7 @@ var proposalTexts = map[wire.MissReason]struct{ why, action string }{
 	},
 	wire.MissReasonBuilder: {
 		"Its builder did not deliver it",
-		"Stop trusting payments that this builder only promises: lower its maxExecutionPaymentGwei.",
+		"Stop trusting payments that this builder only promises: set its maxExecutionPaymentGwei to 0.",
 	},
 	wire.MissReasonUnknown: {"The reason is unknown", adviceCheckLogs},
 }

@@ -25,8 +25,8 @@ func restoreItems(f *facts.Facts) []Item {
 		Since: httpserver.Time(f.View.Meta().GetRestore().GetWallMs()),
 		Scope: scope.Everyone(),
 		Text:  "No keys are assigned, no deposits are made, and the remote signer signs nothing.",
-		Action: "Stop the old cluster. Also stop every validator that has the keystore of a key that is not " +
-			"assigned to it. Then confirm the restore. A key that signs in two places is slashed.",
+		Action: "Stop the old cluster. Also stop every validator with a keystore that keysteward assignments " +
+			"does not list for its pod. Then confirm the restore. A key that signs in two places is slashed.",
 		Command: "keysteward restore status",
 	}
 	if f.Unused.Validators {

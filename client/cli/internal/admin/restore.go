@@ -57,10 +57,10 @@ Steps:
     keep running.
  3. Run this command with --validators-stopped, which confirms steps 1 and 2.
     Add --wait to wait for the cluster's own checks, and --hold-deposits to hold
-    new deposits until you run keysteward deposits resume. If you changed a
-    pool's fee recipient after the backup, add --keep-fee-recipients. Without
-    it, the pool returns to the backup's address, which is what you want after
-    an attack.
+    new deposits and stake changes until you run keysteward deposits resume. If
+    you changed a pool's fee recipient after the backup, add
+    --keep-fee-recipients. Without it, the pool returns to the backup's address,
+    which is what you want after an attack.
  4. Follow keysteward restore status. The remote signer works again now;
     keystores and exports are unavailable until the servers' --rest-after-proof
     has passed.
@@ -88,7 +88,7 @@ If the command fails or keeps waiting, see "Restore a backup" in the runbook.
 		"confirm that no pod uses a keystore of this cluster unless keysteward assignments lists it for that pod "+
 			"(required with validators)")
 	cmd.Flags().BoolVar(&f.holdDeposits, "hold-deposits", false,
-		"hold new deposits until you run keysteward deposits resume (recommended)")
+		"hold new deposits and stake changes until you run keysteward deposits resume (recommended)")
 	cmd.Flags().BoolVar(&f.keepFeeRecipients, "keep-fee-recipients", false,
 		"give pools the fee recipients that they had before the restore, instead of the backup's")
 	cmd.Flags().BoolVar(&f.noDeposits, "no-deposits-made", false,

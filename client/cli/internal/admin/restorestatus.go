@@ -206,8 +206,8 @@ func stepsAfter(r wire.Restore) []restoreStep {
 		},
 		{
 			!r.Open && len(r.PodsWithPausedKeys) > 0, "keysteward resume PUBLICKEY… --confirm-stopped",
-			"resume the paused keys of each pod that may still sign, but first stop that pod permanently, or its " +
-				"validators will be slashed. Skip any key that is also paused for another reason, because it " +
+			"first permanently stop each pod that may still sign, or its validators will be slashed. Then " +
+				"resume its paused keys. Skip any key that is also paused for another reason, because it " +
 				"may run elsewhere too",
 		},
 		{

@@ -34,8 +34,8 @@ func resumeCommand(a *kit.App) *cobra.Command {
 Use this command when keysteward status reports deposits-stopped, and you have
 dealt with the cause.
 
-WARNING: resuming clears every reason for which an account's deposits were
-stopped, and a deposit cannot be undone.
+WARNING: resuming lifts every stop of the account, even one whose cause is not
+resolved, and a deposit cannot be undone.
 
 Steps:
  1. Read the reasons in keysteward deposits list.
@@ -120,7 +120,7 @@ func (f *resumeFlags) resume(
 		}
 	}
 	if needsConfirmation {
-		const warning = "Resuming clears all of these reasons for stopping deposits, and a deposit cannot be undone."
+		const warning = "Resuming lifts all these stops, even unresolved ones, and a deposit cannot be undone."
 		//nolint:contextcheck // The question uses the command's context.
 		if kit.ConfirmByWord(cmd, warning, "resume", "deposits") != nil {
 			return fmt.Errorf("not confirmed: the deposits of %s stay stopped", account.Address)
