@@ -86,7 +86,7 @@ func TestQuarantineAfterRelease(t *testing.T) {
 	)
 	h.node.Must(fsmpb.NewCommand(&fsmpb.Tick{ElapsedMs: 60_000}))
 	s = read[wire.PodStatus](t, h.get("/v1/allocations/default/web-0"))
-	require.Contains(t, s.Allocation.RestsUntil, "5m24s more")
+	require.Contains(t, s.Allocation.RestsUntil, "another 5m24s")
 	require.Equal(t, wire.KeyStateResting, read[wire.Key](t, h.get("/v1/keys/"+a.Keys[0])).State)
 }
 
