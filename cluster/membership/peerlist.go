@@ -19,9 +19,8 @@ func (c *Cluster) PeersCheck() node.Check {
 		return check
 	}
 	check.OK = false
-	check.Detail = "--peers lists no other member of the cluster: restart this node with --peers " + fittingPeers(
-		config,
-	)
+	check.Detail = "--peers lists no other member of the cluster: restart this node with --peers " +
+		fittingPeers(config)
 	return check
 }
 

@@ -342,10 +342,7 @@ func (s *Shipper) logFailure(err error) {
 	if s.failure.Swap(&text) == nil {
 		s.log.Error(
 			"cannot write audit file: unwritten records are lost if the cluster drops them before writing resumes",
-			"file",
-			s.cfg.Path,
-			"error",
-			err,
+			"file", s.cfg.Path, "error", err,
 		)
 	}
 }

@@ -38,11 +38,8 @@ func (c *Cache) FollowKeys(ctx context.Context, source KeySource, log *slog.Logg
 			pause = keysRetry
 		}
 		if err != nil && !logged && ctx.Err() == nil {
-			log.Warn(
-				"cannot fetch the public keys that verify pod tokens: new tokens may need a TokenReview",
-				"error",
-				err,
-			)
+			log.Warn("cannot fetch the public keys that verify pod tokens: new tokens may need a TokenReview",
+				"error", err)
 		}
 		logged = err != nil
 		if sleep.For(ctx, pause) != nil {

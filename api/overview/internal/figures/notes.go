@@ -84,12 +84,8 @@ func gloasNotes(f *facts.Facts, items *checks.List, c *access.Caller) (notes []s
 	}
 	coveredByItem := items.First(checks.ForkUnprepared) != nil
 	if !coveredByItem && !c.Limited() {
-		notes = append(
-			notes,
-			"Keysteward cannot verify the whole Gloas checklist in docs/validators/forks.md. "+checks.UncheckedForGloas(
-				f,
-			),
-		)
+		const incomplete = "Keysteward cannot verify the whole Gloas checklist in docs/validators/forks.md. "
+		notes = append(notes, incomplete+checks.UncheckedForGloas(f))
 	}
 	return notes
 }
