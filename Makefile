@@ -14,7 +14,11 @@ NO_DWARF := -gcflags=all=-dwarf=false
 export CGO_ENABLED := 1
 # Options of two C libraries that are slow to compile: Pebble's zstd, which is never called, and a
 # smaller table for verifying signatures in libsecp256k1.
-export CGO_CFLAGS  ?= -O2 -DZSTD_NO_INLINE -DDYNAMIC_BMI2=0 -DECMULT_WINDOW_SIZE=8
+CGO_CFLAGS ?= -O2 -DZSTD_NO_INLINE -DDYNAMIC_BMI2=0 -DECMULT_WINDOW_SIZE=8
+# Without this, the BLS library ends the program on a processor that lacks the ADX instructions.
+PORTABLE := -D__BLST_PORTABLE__
+override CGO_CFLAGS := $(filter-out $(PORTABLE),$(CGO_CFLAGS)) $(PORTABLE)
+export CGO_CFLAGS
 export GOFLAGS     := $(strip $(NO_DWARF) $(filter-out $(NO_DWARF) -buildvcs=% -trimpath,$(GOFLAGS)) -buildvcs=false -trimpath)
 
 # Property tests draw the same cases in every run. .ci/nightly draws new ones.
