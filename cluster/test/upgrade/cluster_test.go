@@ -45,6 +45,7 @@ var releases = []release{
 	{"8f7866e11dace1eccae53d963fd50b649309037f", 10, "192"},
 	{"b463bd9e19bacd30680f764e1fdd726f583936b9", 11, "191"},
 	{"0e37afa79ef858c96534fcd8cd0d3254877c9274", 12, "190"},
+	{"a4fc60b5a764c9e1607f25df76f901465977b8c7", 13, "189"},
 }
 
 func (r release) name() string { return r.commit[:7] }
@@ -66,6 +67,8 @@ func (r release) keepsKeyHistories() bool { return r.level >= 10 }
 func (r release) knowsGenesis() bool { return r.level >= 11 }
 
 func (r release) recordsJustified() bool { return r.level >= 12 }
+
+func (r release) erasesKeys() bool { return r.level >= 13 }
 
 func forEachRelease(t *testing.T, test func(*testing.T, release)) {
 	t.Helper()

@@ -54,6 +54,7 @@ func TestRecord(t *testing.T) {
 	r.must("deposits", "resume")
 	r.createPoolTokens("-suspended")
 	r.retireInPod()
+	r.eraseKeys()
 	r.createKeys()
 	r.createClouds()
 	r.must("seal", "rotate")

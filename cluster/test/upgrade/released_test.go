@@ -79,6 +79,9 @@ func TestReleasedFoldersOpen(t *testing.T) {
 		if from.knowsGenesis() {
 			c.requireAssumedSource()
 		}
+		if from.erasesKeys() {
+			c.requireErasures()
+		}
 		c.requireSecrets()
 		if from.hasSigner() {
 			c.requireSigningHistory()
@@ -138,6 +141,9 @@ func restoreReleasedBackup(t *testing.T, from release) {
 	}
 	if from.keepsKeyHistories() {
 		c.requireKeyHistory()
+	}
+	if from.erasesKeys() {
+		c.requireErasures()
 	}
 	c.requireSecrets()
 }

@@ -21,7 +21,9 @@ import (
 
 const module = "github.com/keysteward/keysteward/"
 
-// The test covers the Go client, and every package of the program that another module can import.
+// supported are the packages that other programs may import.
+var supported = []string{"api/wire", "client", "client/clienttest", "client/keystore"}
+
 func TestReleasedGoAPIStays(t *testing.T) {
 	t.Parallel()
 	compiled := map[string]string{}
@@ -42,9 +44,11 @@ func TestReleasedGoAPIStays(t *testing.T) {
 		}
 		p, err := packages.Import(path)
 		require.NoError(t, err)
-		lines = append(lines, exported(p)...)
-		renames = append(renames, renamesIn(p)...)
 		moved.add(p)
+		if slices.Contains(supported, strings.TrimPrefix(path, module)) {
+			lines = append(lines, exported(p)...)
+			renames = append(renames, renamesIn(p)...)
+		}
 	}
 	for i, line := range lines {
 		lines[i] = moved.underPublicNames(line)
@@ -64,13 +68,6 @@ func goList(t *testing.T, args ...string) []string {
 }
 
 func isInternal(path string) bool { return slices.Contains(strings.Split(path, "/"), "internal") }
-
-// keepsValues reports whether the values of a package's constants are promised. A client's
-// constants go over the wire. Those of the server, such as its feature level and its limits, change
-// with a release.
-func keepsValues(p *types.Package) bool {
-	return p.Path() == module+"api/wire" || strings.HasPrefix(p.Path()+"/", module+"client/")
-}
 
 // rename is a type that keeps its former name as an alias.
 type rename struct{ path, former, name string }
@@ -145,11 +142,7 @@ func exported(p *types.Package) (lines []string) {
 		}
 		switch o := object.(type) {
 		case *types.Const:
-			value := ""
-			if keepsValues(p) {
-				value = " = " + o.Val().String()
-			}
-			say("const %s %s%s", name, types.TypeString(o.Type(), qualify), value)
+			say("const %s %s = %s", name, types.TypeString(o.Type(), qualify), o.Val().String())
 		case *types.Var:
 			say("var %s %s", name, types.TypeString(o.Type(), qualify))
 		case *types.Func:

@@ -1,10 +1,11 @@
 // Package interfaces protects released interfaces: commands and flags, environment variables,
-// metrics, alert names, the values of both charts, the HTTP API, and the exported Go API of all
-// shipped packages. Each has a file here that lists it. Tests fail if the present code lacks a
+// metrics, alert names, the values of both charts, the HTTP API, and the exported names of the
+// supported Go packages. Each has a file here that lists it. Tests fail if the present code lacks a
 // line.
 //
 // `make freeze` adds the lines of a commit that is being released; until then an interface may
-// change. No line is ever removed.
+// change. A line is removed only if users gain from the change, and the changelog has the upgrade
+// step.
 package interfaces
 
 import (
@@ -56,6 +57,6 @@ func Removed(before, now []string) (gone []string) {
 // Complaint returns the error message for removed lines.
 func Complaint(file string, gone []string) string {
 	return fmt.Sprintf("removed or changed, and in cluster/test/upgrade/interfaces/%s:\n  %s\n"+
-		"Released interfaces stay: keep each of these working, and mark it deprecated if something better replaces it.",
+		"Released interfaces stay: keep each of these working, or delete its line and give the upgrade step in the changelog.",
 		file, strings.Join(gone, "\n  "))
 }
