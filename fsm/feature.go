@@ -64,9 +64,12 @@ const (
 	SplitLevel = 12
 	// NetworkChangeLevel keeps signing histories safe when an admin changes the recorded network.
 	NetworkChangeLevel = 13
+	// DefaultsLevel makes the cluster pay only for what is still wanted, and limits what one
+	// mistake can end.
+	DefaultsLevel = 14
 
 	// FeatureLevel is the highest level that this program supports.
-	FeatureLevel = NetworkChangeLevel
+	FeatureLevel = DefaultsLevel
 )
 
 // FeatureRefused means that the cluster's feature level is too low for the command.
