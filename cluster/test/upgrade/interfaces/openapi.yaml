@@ -1,7 +1,7 @@
 openapi: 3.0.3
 info:
   title: Keysteward
-  version: 0.10.0
+  version: 0.11.0
   license: {name: Apache-2.0, url: "https://www.apache.org/licenses/LICENSE-2.0"}
 servers:
   - {url: /}
@@ -143,6 +143,7 @@ paths:
         - &pageNs {name: ns, in: query, schema: {type: string}}
         - *pool
         - &pageState {name: state, in: query, schema: {type: string}}
+        - &pageHealth {name: health, in: query, schema: {type: string}}
         - &pageBy {name: by, in: query, schema: {type: string}}
         - &pageArea {name: area, in: query, schema: {type: string}}
         - &pageOpen {name: open, in: query, schema: {type: string}}
@@ -299,6 +300,25 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/ExportedKeys"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/keys/erase:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: eraseKeys
+      tags: [keys]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/KeyErasure"}
+      responses:
+        "200":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ErasedKeys"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/keys/import-history:
     parameters:
@@ -2863,7 +2883,7 @@ paths:
     get:
       operationId: pageView
       tags: [page]
-      parameters: [{name: view, in: path, required: true, schema: {type: string}}, *pageQ, *pageNs, *pool, *pageState, *pageBy, *pageArea, *pageOpen, *pageAfter, *pageDone]
+      parameters: [{name: view, in: path, required: true, schema: {type: string}}, *pageQ, *pageNs, *pool, *pageState, *pageHealth, *pageBy, *pageArea, *pageOpen, *pageAfter, *pageDone]
       responses: &pageResponses
         "200":
           content: {text/html: {schema: {type: string}}}
@@ -3424,7 +3444,7 @@ components:
       additionalProperties: false
       required: [operation, pubkeys]
       properties:
-        operation: {type: string, enum: [exit, export, import, move, retire]}
+        operation: {type: string, enum: [erase, exit, export, import, move, retire]}
         pubkeys: {type: array, items: {type: string}}
         pool: {type: string}
     KeyFindings:
@@ -3538,8 +3558,10 @@ components:
         adopted: {$ref: "#/components/schemas/Stake"}
         noDeposit: {type: boolean}
         returned: {type: boolean}
+        erasedAt: {type: string, format: date-time}
         reimportable: {type: boolean}
         restsUntil: {type: string}
+        quarantineEndsAt: {type: string, format: date-time}
         activeEpoch: {type: integer, format: int64}
         uses: {$ref: "#/components/schemas/KeyUses"}
         assumedSource: {$ref: "#/components/schemas/AssumedSource"}
@@ -3568,7 +3590,7 @@ components:
         amountGwei: {type: integer, format: int64}
     TokenRole:
       type: string
-      enum: [admin, operator, viewer, user, pod]
+      enum: [admin, operator, auditor, viewer, user, pod]
     NewToken:
       type: object
       additionalProperties: false
@@ -3610,6 +3632,7 @@ components:
         createdBy: {type: string}
         expires: {type: string, format: date-time}
         extended: {type: string, format: date-time}
+        lastUsed: {type: string, format: date-time}
         cloud: {type: string}
         user: {type: string}
         pod: {type: string}
@@ -4261,6 +4284,23 @@ components:
       properties:
         secrets: {$ref: "#/components/schemas/Sealed"}
         pauses: {type: array, items: {$ref: "#/components/schemas/Pause"}}
+    KeyErasure:
+      type: object
+      additionalProperties: false
+      required: [pubkeys]
+      properties:
+        pubkeys:
+          type: array
+          items: {type: string}
+        openedExports:
+          type: array
+          items: {type: string}
+    ErasedKeys:
+      type: object
+      additionalProperties: false
+      required: [erased]
+      properties:
+        erased: {type: array, items: {$ref: "#/components/schemas/Key"}}
     SealedSeed:
       type: object
       additionalProperties: false
@@ -4362,6 +4402,7 @@ components:
         removed: {type: boolean}
         nodes: {type: array, items: {type: string}}
         version: {type: string}
+        added: {type: string, format: date-time}
     SealTerm:
       type: object
       additionalProperties: false
@@ -4406,6 +4447,11 @@ components:
         term: {type: integer, format: int64}
         failureTolerance:
           type: integer
+        brokenLinks:
+          type: array
+          items: {$ref: "#/components/schemas/BrokenLink"}
+        removed: {type: boolean}
+        statefulSet: {type: boolean}
         featureLevel:
           type: integer
         restore: {$ref: "#/components/schemas/Restore"}
@@ -4413,6 +4459,13 @@ components:
         nodes:
           type: array
           items: {$ref: "#/components/schemas/Node"}
+    BrokenLink:
+      type: object
+      additionalProperties: false
+      required: [from, to]
+      properties:
+        from: {type: string}
+        to: {type: string}
     Node:
       type: object
       additionalProperties: false
@@ -5032,6 +5085,7 @@ components:
         since: {type: string, format: date-time}
         reason: {type: string}
         items: {type: array, items: {$ref: "#/components/schemas/AttentionItem"}}
+        missingKeys: {type: array, items: {type: string}}
     ObjectKind:
       type: string
       enum: [pool, pod, key]
@@ -5071,6 +5125,15 @@ components:
         expected: {type: integer}
         blocks: {type: integer}
         lostBlocks: {type: integer}
+        forgotten: {type: boolean}
+    ValidatorCounts:
+      type: object
+      additionalProperties: false
+      properties:
+        attested: {type: integer}
+        expected: {type: integer}
+        unknown: {type: integer}
+        concern: {type: string}
     EpochRow:
       type: object
       additionalProperties: false
@@ -5115,6 +5178,7 @@ components:
         title: {type: string}
         text: {type: string}
         since: {type: string, format: date-time}
+        sinceUnknown: {type: boolean}
         object: {type: string}
         action: {type: string}
         command: {type: string}
@@ -5133,6 +5197,7 @@ components:
         attention: {$ref: "#/components/schemas/Attention"}
         notes: {type: array, items: {type: string}}
         grid: {$ref: "#/components/schemas/EpochGrid"}
+        validators: {$ref: "#/components/schemas/ValidatorCounts"}
         keys: {$ref: "#/components/schemas/KeyFigures"}
         deposits: {$ref: "#/components/schemas/DepositFigures"}
         money: {$ref: "#/components/schemas/Money"}
@@ -5160,6 +5225,16 @@ components:
         brokenPods: {type: integer}
         waitingPods: {type: integer}
         namespaces: {type: array, items: {$ref: "#/components/schemas/NamespaceFigures"}}
+        quarantine: {$ref: "#/components/schemas/QuarantineFigures"}
+    QuarantineFigures:
+      type: object
+      additionalProperties: false
+      required: [keys]
+      properties:
+        keys: {type: integer}
+        unconfirmed: {type: integer}
+        delayed: {type: integer}
+        endsAt: {type: string, format: date-time}
     NamespaceFigures:
       type: object
       additionalProperties: false
@@ -5405,6 +5480,7 @@ components:
         leader: {type: string}
         term: {type: integer, format: int64}
         failureTolerance: {type: integer}
+        removed: {type: boolean}
         heldFeatureLevel: {type: integer}
         members: {type: array, items: {$ref: "#/components/schemas/MemberFigures"}}
         leaders: {type: array, items: {$ref: "#/components/schemas/Leadership"}}
@@ -5463,6 +5539,7 @@ components:
         object: {type: string}
         detail: {type: string}
         by: {type: string}
+        credential: {type: string}
         refused: {type: string}
     EventList:
       type: object
