@@ -99,12 +99,17 @@ func (k kmsKEK) Wrap(ctx context.Context, _ string, plaintext, additional []byte
 	_, _ = rand.Read(key) // rand.Read never fails.
 	var envelope kmsEnvelope
 	err := k.dial(func(client kmsClient) error {
-		if _, err := client.status(ctx); err != nil {
+		status, err := client.status(ctx)
+		if err != nil {
 			return err
 		}
 		answer, err := client.encrypt(ctx, &kmsapi.EncryptRequest{Plaintext: key, Uid: uuid.NewString()})
 		if err != nil {
 			return err
+		}
+		if answer.GetKeyId() != status.GetKeyId() {
+			return fmt.Errorf("%w: it reports version %s of its key, but encrypted with %s: keep both enabled",
+				errKMSAnswer, quote(status.GetKeyId()), quote(answer.GetKeyId()))
 		}
 		envelope = kmsEnvelope{
 			Version:     kmsEnvelopeVersion,

@@ -92,6 +92,37 @@ func TestKMSKeyRotationKeepsTheID(t *testing.T) {
 	require.ErrorContains(t, err, "no such key")
 }
 
+// earlyKEK reports a version of its key before the plugin encrypts with it.
+type earlyKEK struct {
+	KEK
+
+	version string
+}
+
+func (k earlyKEK) Identify(ctx context.Context, cluster string) (Identity, error) {
+	identity, err := k.KEK.Identify(ctx, cluster)
+	identity.Version = k.version
+	return identity, err
+}
+
+func TestRootKeyIsRewrappedIfTheRecordedVersionDidNotEncrypt(t *testing.T) {
+	t.Parallel()
+	plugin := startPlugin(t)
+	s, v := newSolo(t, earlyKEK{KEK: plugin.kek(), version: "key-2"})
+	plugin.set(func(s *pluginState) {
+		s.Keys["two"] = randomKey()
+		s.Current = "two"
+		s.KeyID = "key-2"
+	})
+	v.identify(t.Context(), stateWith(t, nil))
+	settle(t, s, v)
+	settle(t, s, v)
+	require.Equal(t, 1, audits(s.View(), "keyring.rewrap"))
+
+	plugin.set(func(s *pluginState) { delete(s.Keys, "one") })
+	intact(t, s.View(), NewSealer(nil, plugin.kek()))
+}
+
 func TestBackupOfARetiredKMSKeyIsRefused(t *testing.T) {
 	t.Parallel()
 	plugin := startPlugin(t)
@@ -141,6 +172,7 @@ func TestInvalidPluginResponses(t *testing.T) {
 		"long ciphertext": {func(s *pluginState) { s.Fault = "long ciphertext" }, "ciphertext of 1025 bytes"},
 		"empty key ID":    {func(s *pluginState) { s.Fault = "no key ID" }, "key ID of 0 bytes"},
 		"endless key ID":  {func(s *pluginState) { s.Fault = "long key ID" }, "key ID of 1025 bytes"},
+		"lagging key":     {func(s *pluginState) { s.Fault = "former key ID" }, `but encrypted with "key-0"`},
 		"bad annotation":  {func(s *pluginState) { s.Fault = "annotation's name" }, "fully qualified"},
 		"annotations":     {func(s *pluginState) { s.Fault = "long annotations" }, "annotations of"},
 		"endless answer":  {func(s *pluginState) { s.Fault = "endless annotations" }, "larger than max"},

@@ -76,6 +76,8 @@ func (p plugin) Encrypt(_ context.Context, uid string, data []byte) (*service.En
 		r.Ciphertext = make([]byte, kmsMaxCiphertext+1)
 	case "no key ID":
 		r.KeyID = ""
+	case "former key ID":
+		r.KeyID = "key-0"
 	case "long key ID":
 		r.KeyID = string(bytes.Repeat([]byte("k"), kmsMaxKeyID+1))
 	case "annotation's name":

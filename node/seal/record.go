@@ -37,8 +37,14 @@ type wrappedRootKey struct {
 }
 
 // identity returns the identity that the key-encryption key had when the root key was wrapped.
+// For a KMS, the version is the one that encrypted. The plugin may have reported another just
+// before.
 func (w wrappedRootKey) identity(id string) Identity {
-	return Identity{ID: id, Public: w.Public, Version: w.Version}
+	identity := Identity{ID: id, Public: w.Public, Version: w.Version}
+	if envelope, err := decodeEnvelope(w.Root); err == nil {
+		identity.Version = envelope.KeyID
+	}
+	return identity
 }
 
 // These are the format versions of the stored keyring. The first version lacks the fields
