@@ -24,6 +24,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"sigs.k8s.io/yaml"
 
 	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/cluster/duties"
@@ -265,8 +266,9 @@ func (m *move) moveBack() {
 	m.must(inText(t, web3signerPage, "keysteward keys list --pool main --state shared -o name") + " > leaving.txt")
 	m.must(m.command("keysteward keys export") + " --yes") // It asks only on a terminal.
 	m.must(m.command("web3signer --config-file web3signer.yaml eth2 import"))
+	m.must("mkdir loaded\n" + m.command("for file in"))
 
-	require.ElementsMatch(t, all, m.loadAsWeb3Signer("out"))
+	require.ElementsMatch(t, all, m.loadAsWeb3Signer("loaded"))
 	var database slashingDatabase
 	require.NoError(t, json.Unmarshal([]byte(readText(t, m.nodes.Path(databaseFile))), &database))
 	require.Equal(t, m.chain.GenesisValidatorsRoot, database.Metadata.Root)
@@ -281,14 +283,18 @@ func (m *move) moveBack() {
 	require.Error(t, err, "an exported key has signed")
 }
 
-// loadAsWeb3Signer decrypts every NAME.json of a folder with NAME.txt, as --keystores-path does.
+// loadAsWeb3Signer decrypts the keystore of every configuration in a folder, as --key-store-path
+// does.
 func (m *move) loadAsWeb3Signer(folder string) (keys []string) {
-	files, err := filepath.Glob(m.nodes.Path(folder, "*.json"))
+	files, err := filepath.Glob(m.nodes.Path(folder, "*.yaml"))
 	require.NoError(m.t, err)
 	for _, file := range files {
-		store, err := keystore.Parse([]byte(readText(m.t, file)))
+		var config map[string]string
+		require.NoError(m.t, yaml.Unmarshal([]byte(readText(m.t, file)), &config), file)
+		require.Equal(m.t, "file-keystore", config["type"])
+		store, err := keystore.Parse([]byte(readText(m.t, config["keystoreFile"])))
 		require.NoError(m.t, err, file)
-		password, err := keystore.ReadPassword(strings.TrimSuffix(file, ".json") + ".txt")
+		password, err := keystore.ReadPassword(config["keystorePasswordFile"])
 		require.NoError(m.t, err)
 		secret, err := keystore.Decrypt(store, password)
 		require.NoError(m.t, err)
