@@ -35,7 +35,7 @@ func runFromAuditPage(t *testing.T, start string, files map[string]string) (out,
 
 func TestDocumentedAuditFiltersKeepEveryRecord(t *testing.T) {
 	t.Parallel()
-	const logLines = "level=INFO msg=started\n{\"level\":\"INFO\"}\n"
+	const logLines = "level=INFO msg=started\n{\"level\":\"DEBUG\",\"hash\":\"1f\"}\n"
 	all := string(clienttest.NewAuditLog(4).Lines())
 	lines := strings.SplitAfter(all, "\n")
 	t.Run("for a SIEM", func(t *testing.T) {
