@@ -29,7 +29,8 @@ PREFIX-admin).
 It is safe to repeat this command. The only change that it makes to an existing
 Secret is to add missing names of --hosts to a certificate that it created. A deleted
 certificate is issued again by the same CA. A deleted key-encryption key is not created
-again, since a new one could not decrypt anything. Secrets in --given must exist.
+again, since a new one could not decrypt anything. Neither is a CA while one of its
+certificates exists. Secrets in --given must exist.
 
 The Helm chart and the kustomize base run this command as a Job.`
 

@@ -6,5 +6,6 @@
 // [Ensure] never changes existing Secrets, so it can run repeatedly and concurrently. Deleted
 // Secrets are created again, except for the key-encryption key: a new one could not decrypt what
 // the lost one encrypted. The Secret PREFIX-init records that a key-encryption key has existed.
-// Secrets that the operator provides are never created.
+// Neither is a CA created again while one of its certificates exists. Secrets that the operator
+// provides are never created.
 package secrets

@@ -38,7 +38,7 @@ func Ensure(ctx context.Context, secrets Client, p Plan, now time.Time, output i
 		}
 	}
 	for _, c := range list {
-		if err := s.ensureCertificate(ctx, c, now); err != nil {
+		if err := s.ensureCertificate(ctx, c, list, now); err != nil {
 			return err
 		}
 	}

@@ -9,6 +9,42 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
+func TestNoSecondCAIsCreated(t *testing.T) {
+	t.Parallel()
+	for moved, want := range map[string]error{
+		"ks-api-ca ks-admin":            nil,
+		"ks-api-ca ks-raft-ca ks-admin": nil,
+		"ks-api-ca ks-raft-ca":          nil,
+		"ks-api-ca ks-api-tls":          ErrMissing,
+	} {
+		in := install(t, plan())
+		for name := range strings.FieldsSeq(moved) {
+			require.NoError(t, in.Delete(t.Context(), name, metav1.DeleteOptions{}))
+		}
+		before := all(t, in.SecretInterface)
+		said, err := ensure(t, in.SecretInterface, in.plan)
+		require.ErrorIs(t, err, want, moved)
+		require.Equal(t, before, all(t, in.SecretInterface), moved)
+		require.Equal(t, strings.Contains(moved, "ks-admin"), strings.Contains(said, "skipped ks-admin"), said)
+	}
+}
+
+func TestAdminIsIssuedAgainOnceItsCAIsBack(t *testing.T) {
+	t.Parallel()
+	in := install(t, plan())
+	authority := all(t, in.SecretInterface)["ks-api-ca"]
+	for _, name := range []string{authority.Name, "ks-admin"} {
+		require.NoError(t, in.Delete(t.Context(), name, metav1.DeleteOptions{}))
+	}
+	_, err := ensure(t, in.SecretInterface, in.plan)
+	require.NoError(t, err)
+	_, err = in.Create(t.Context(), &authority, metav1.CreateOptions{})
+	require.NoError(t, err)
+	_, err = ensure(t, in.SecretInterface, in.plan)
+	require.NoError(t, err)
+	require.Equal(t, authority.Data["tls.crt"], all(t, in.SecretInterface)["ks-admin"].Data["ca.crt"])
+}
+
 func TestMissingCertificateGetsNoNames(t *testing.T) {
 	t.Parallel()
 	in := install(t, plan())

@@ -24,7 +24,7 @@ const caField = "ca.crt"
 
 // ensureCertificate checks the certificate if its Secret exists, and issues it otherwise. A CA is
 // created only when a certificate must be issued, because operators may use their own CA.
-func (s *secretStore) ensureCertificate(ctx context.Context, c certificate, now time.Time) error {
+func (s *secretStore) ensureCertificate(ctx context.Context, c certificate, all []certificate, now time.Time) error {
 	secret, err := s.get(ctx, c.secret)
 	if err != nil {
 		return err
@@ -32,7 +32,12 @@ func (s *secretStore) ensureCertificate(ctx context.Context, c certificate, now 
 	if secret != nil {
 		return s.checkCertificate(secret, c.request, now)
 	}
-	authority, err := s.ensureAuthority(ctx, c.caSecret, c.caName, now)
+	authority, err := s.ensureAuthority(ctx, c, all, now)
+	if errors.Is(err, ErrMissing) && !c.request.Server {
+		// The nodes run without the admin's Secret, and operators move it away together with its CA.
+		s.print("skipped %s: its CA is not in Secret %s", c.secret, c.caSecret)
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -45,27 +50,55 @@ func (s *secretStore) ensureCertificate(ctx context.Context, c certificate, now 
 	return err
 }
 
-// ensureAuthority returns a CA, and creates it if it is missing. The CA has a Secret of its own,
-// which no node can read.
+// ensureAuthority returns the CA of a certificate. The CA has a Secret of its own, which no node
+// can read. A missing one is created only while none of its certificates exists, because their
+// holders would not trust a second CA. Otherwise the error wraps [ErrMissing].
 func (s *secretStore) ensureAuthority(
-	ctx context.Context, name, commonName string, now time.Time,
+	ctx context.Context, c certificate, all []certificate, now time.Time,
 ) (*pki.Authority, error) {
-	secret, err := s.get(ctx, name)
+	// A concurrent run creates the CA before its certificates, so they are read in the other order.
+	issued, err := s.firstIssuedBy(ctx, c.caSecret, all)
 	if err != nil {
 		return nil, err
 	}
-	if secret == nil {
-		authority, pair, err := pki.NewAuthority(commonName, nil, now, pki.AuthorityLifetime)
-		if err != nil {
-			return nil, fmt.Errorf("CA for Secret %s: %w", name, err)
-		}
-		defer clear(pair.Key)
-		secret, err = s.create(ctx, tlsSecret(name, pair, authority.PEM()), commonName)
-		if err != nil {
-			return nil, err
-		}
+	secret, err := s.get(ctx, c.caSecret)
+	switch {
+	case err != nil:
+		return nil, err
+	case secret != nil:
+		return authorityOf(secret)
+	case issued != "":
+		return nil, fmt.Errorf("%w: %s, which must issue %s: restore it from your copy. "+
+			"Only if it is lost, delete Secret %s to create a new CA, which all callers must then get",
+			ErrMissing, c.caSecret, c.secret, issued)
+	}
+	authority, pair, err := pki.NewAuthority(c.caName, nil, now, pki.AuthorityLifetime)
+	if err != nil {
+		return nil, fmt.Errorf("CA for Secret %s: %w", c.caSecret, err)
+	}
+	defer clear(pair.Key)
+	secret, err = s.create(ctx, tlsSecret(c.caSecret, pair, authority.PEM()), c.caName)
+	if err != nil {
+		return nil, err
 	}
 	return authorityOf(secret)
+}
+
+// firstIssuedBy returns the name of an existing Secret with a certificate of this CA, or "".
+func (s *secretStore) firstIssuedBy(ctx context.Context, caSecret string, all []certificate) (string, error) {
+	for _, c := range all {
+		if c.caSecret != caSecret {
+			continue
+		}
+		secret, err := s.get(ctx, c.secret)
+		if err != nil {
+			return "", err
+		}
+		if secret != nil {
+			return c.secret, nil
+		}
+	}
+	return "", nil
 }
 
 func authorityOf(secret *corev1.Secret) (*pki.Authority, error) {
