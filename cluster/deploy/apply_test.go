@@ -132,9 +132,17 @@ func TestManifestsOnAnAPIServer(t *testing.T) {
 		t.Parallel()
 		a.testUpgrades(t)
 	})
-	t.Run("repaired copy of the CA", func(t *testing.T) {
+	t.Run("post-renderer", func(t *testing.T) {
 		t.Parallel()
-		a.testJobRepairsCACopy(t)
+		a.testPostRenderer(t)
+	})
+	t.Run("released validators", func(t *testing.T) {
+		t.Parallel()
+		a.testReleasedValidators(t)
+	})
+	t.Run("released limit of exits", func(t *testing.T) {
+		t.Parallel()
+		a.testReleasedExitLimit(t)
 	})
 	t.Run("revisions", func(t *testing.T) {
 		t.Parallel()

@@ -82,11 +82,9 @@ func TestClientsGetTheFilesOfACustomNetwork(t *testing.T) {
 func TestNetworkCanComeFromExtraArgs(t *testing.T) {
 	t.Parallel()
 	public := validatorPod(t).Containers[0].Args
-	for _, network := range []string{"custom", ""} {
-		own := validatorPod(t, "network="+network, "extraArgs={--testnet-dir=/own}").Containers[0].Args
-		require.Equal(t, []string{"--network=hoodi"}, lackingIn(own, public), network)
-		require.Equal(t, []string{"--testnet-dir=/own"}, lackingIn(public, own), network)
-	}
+	own := validatorPod(t, "network=custom", "extraArgs={--testnet-dir=/own}").Containers[0].Args
+	require.Equal(t, []string{"--network=hoodi"}, lackingIn(own, public))
+	require.Equal(t, []string{"--testnet-dir=/own"}, lackingIn(public, own))
 }
 
 func TestReleasedValuesForCustomNetworksStillWork(t *testing.T) {

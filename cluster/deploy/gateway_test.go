@@ -165,23 +165,6 @@ func (a *api) followCA(t *testing.T, in, values string) {
 	}
 }
 
-// testJobRepairsCACopy checks that a Job runs whenever Helm may have left the copy outdated or
-// empty.
-func (a *api) testJobRepairsCACopy(t *testing.T) {
-	t.Helper()
-	r := release{api: a, namespace: "repaired-copy"}
-	gateway := "--set=" + route
-	r.helm(t, "install", chart, "--create-namespace", gateway)
-	require.False(t, r.replacesJob(t, gateway), "the Job is still running")
-	r.endJob(t, batchv1.JobSuccessCriteriaMet, batchv1.JobComplete)
-	require.True(t, r.replacesJob(t, gateway), "the copy is empty")
-
-	require.True(t, r.replacesJob(t, gateway, "--set=log.level=debug"))
-	before := r.job(t)
-	r.helm(t, "rollback")
-	require.NotEqual(t, before.UID, r.job(t).UID, "both revisions have the same CA, which may be outdated")
-}
-
 func newCA(t *testing.T) []byte {
 	t.Helper()
 	authority, _, err := pki.NewAuthority("Another", nil, time.Now(), time.Hour)

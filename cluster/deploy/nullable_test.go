@@ -17,7 +17,7 @@ import (
 // leastValues has what each chart needs to render.
 var leastValues = map[string]string{
 	"servers": "{}",
-	"validators": `{pool: main, beaconNode: "http://beacon",
+	"validators": `{pool: main, beaconNode: "http://beacon", network: hoodi, image: client,
   feeRecipient: "0x000000000000000000000000000000000000dEaD"}`,
 }
 

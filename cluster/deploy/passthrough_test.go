@@ -63,10 +63,8 @@ func TestServersTakeTheUsualValues(t *testing.T) {
 func TestValidatorsTakeTheUsualValues(t *testing.T) {
 	t.Parallel()
 	out, err := run(t, nil, programs.Path(t, "helm"), "template", "lido", "validators/chart", "--set", usualValues,
-		"--set",
-		"pool=p,beaconNode=http://"+
-			"b,podMonitor.enabled=true,networkPolicy.enabled=true,networkPolicy.ingress[0].ports[0].port=8008",
-		"--set-string", "feeRecipient=0x"+strings.Repeat("1", 40))
+		"--set", requiredValues,
+		"--set", "podMonitor.enabled=true,networkPolicy.enabled=true,networkPolicy.ingress[0].ports[0].port=8008")
 	require.NoError(t, err, out)
 	objects := parse(t, out)
 	deployment := only[appsv1.Deployment](t, objects, "Deployment")
@@ -121,7 +119,7 @@ func TestBothChartsTakeExtraObjects(t *testing.T) {
 		`"apiVersion: v1\nkind: Secret\nmetadata: {name: {{ .Release.Name }}-text}"]`
 	for path, values := range map[string]string{
 		chart:              "podLabels.a=b",
-		"validators/chart": "pool=p,beaconNode=http://b,feeRecipient=0x" + strings.Repeat("1", 40),
+		"validators/chart": requiredValues,
 	} {
 		out, err := run(t, nil, programs.Path(t, "helm"), "template", "r", path,
 			"--set-json", extra, "--set-string", values)

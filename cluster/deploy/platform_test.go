@@ -33,6 +33,8 @@ blue: *any
 east: &validators
   <<: *any
   pool: main
+  network: hoodi
+  image: client
   beaconNode: http://beacon
   feeRecipient: "0x000000000000000000000000000000000000dEaD"
 west:

@@ -70,12 +70,13 @@ func TestValuesThatAcceptedNullKeepADefault(t *testing.T) {
 	}
 }
 
-// Pipelines upgrade a release whenever it differs from what they render.
-func TestTemplatesAreStableAcrossRevisions(t *testing.T) {
+// An upgrade that changes nothing must restart no pod, and helm diff must show only the Job.
+func TestOnlyTheJobsNameChangesWithTheRevision(t *testing.T) {
 	t.Parallel()
 	comment := regexp.MustCompile(`(?s)/\*.*?\*/`)
 	action := regexp.MustCompile(`(?s)\{\{.*?\}\}`)
 	changing := regexp.MustCompile(`\.(Revision|IsUpgrade)\b|[ (](now|uuidv4|shuffle|(rand|gen)[A-Z]\w*)\b`)
+	jobName := regexp.MustCompile(`kind: Job\nmetadata:\n  name: .*\.Release\.Revision.*`)
 	for _, folder := range chartFolders {
 		files, err := filepath.Glob(filepath.Join(folder, "templates", "*"))
 		require.NoError(t, err)
@@ -85,6 +86,10 @@ func TestTemplatesAreStableAcrossRevisions(t *testing.T) {
 				continue // The notes are not part of the manifest.
 			}
 			code := comment.ReplaceAllString(readText(t, file), "")
+			if filepath.Base(file) == "initjob.yaml" {
+				require.Regexp(t, jobName, code, "a post-renderer can change the pod in any upgrade")
+				code = jobName.ReplaceAllString(code, "")
+			}
 			for _, used := range action.FindAllString(code, -1) {
 				require.NotRegexp(t, changing, used, file)
 			}

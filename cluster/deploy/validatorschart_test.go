@@ -3,6 +3,7 @@
 package deploy
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -53,7 +54,8 @@ var validatorClients = map[string]struct {
 }
 
 const (
-	requiredValues = "pool=lido,beaconNode=http://beacon:5052,feeRecipient=0x000000000000000000000000000000000000dEaD"
+	poolValues     = "pool=lido,beaconNode=http://beacon:5052,feeRecipient=0x000000000000000000000000000000000000dEaD"
+	requiredValues = poolValues + ",network=hoodi,image=client"
 	twoBeaconNodes = "beaconNode=,beaconNodes={http://a,http://b}"
 	// ownClient is a client that the user has added to the chart.
 	ownClient = "client=own,clients.own.image=own,clients.own.args[0]=--nodes={{ .Values.beaconNode }}"
@@ -146,7 +148,7 @@ func TestValidatorsChartDefaults(t *testing.T) {
 	for client, want := range validatorClients {
 		t.Run(client, func(t *testing.T) {
 			t.Parallel()
-			pod := validatorPod(t, "client="+client)
+			pod := validatorPod(t, "client="+client, networkFromConfigMap, "image=")
 			require.Regexp(t, "^"+want.repository+`:\S*\d+\.\d+\.\d+$`, pod.Containers[0].Image)
 			require.NotContains(t, pod.Containers[0].Args, want.builder)
 			require.NotContains(t, strings.Join(pod.InitContainers[0].Args, " "), "--group",
@@ -189,11 +191,38 @@ func TestPrysmsKeyFileExistsBeforeItStarts(t *testing.T) {
 	require.Contains(t, without.Containers[0].Args, "--validators-external-signer-key-file=")
 }
 
-func TestValidatorsNotesWarnOfDefaultImages(t *testing.T) {
+func TestPublicNetworksNeedAnImage(t *testing.T) {
 	t.Parallel()
-	const warning = "default images are older than the dates of the Gloas fork"
-	require.Contains(t, validatorsNotes(t, "image="), warning)
-	require.NotContains(t, validatorsNotes(t, "image=own"), warning)
+	for _, values := range []string{
+		"network=mainnet", "network=hoodi,client=nimbus", "network=sepolia,client=prysm", "network=future", ownClient,
+	} {
+		text, err := validatorsChart(t, values, "image=")
+		require.Error(t, err, values)
+		require.Contains(t, text, "whose release notes name the date", values)
+	}
+	require.Contains(t, validatorPod(t, "client=teku,network=/own/config.yaml,image=").Containers[0].Image, "teku")
+}
+
+func TestMainnetRefusesTheZeroAddressAsFeeRecipient(t *testing.T) {
+	t.Parallel()
+	zeros := strings.Repeat("0", 40)
+	for _, place := range []string{
+		"feeRecipient=0x%s",
+		"extraArgs={--suggested-fee-recipient=0X%s}",
+		"extraArgs={--suggestedFeeRecipient,0x%s}",
+		"extraArgs={--fee-recipient=%s}",
+		"extraEnv[0].name=TEKU_VALIDATORS_PROPOSER_DEFAULT_FEE_RECIPIENT,extraEnv[0].value=0x%s",
+		"clients.lighthouse.args={--suggested-fee-recipient=0x%s}",
+	} {
+		burning := fmt.Sprintf(place, zeros)
+		for _, network := range []string{"network=mainnet", "network=MAINNET"} {
+			text, err := validatorsChart(t, network, burning)
+			require.Error(t, err, burning)
+			require.Contains(t, text, "has the zero address as fee recipient", burning)
+		}
+		validatorPod(t, "network=hoodi", burning)
+		validatorPod(t, "network=mainnet", fmt.Sprintf(place, zeros[1:]+"1"))
+	}
 }
 
 func TestValidatorsChartTurnsBuildersOn(t *testing.T) {
@@ -288,19 +317,20 @@ func TestValidatorsNotesFollowTheValues(t *testing.T) {
 func TestValidatorsChartRefusesWrongValues(t *testing.T) {
 	t.Parallel()
 	for value, want := range map[string]string{
-		"pool=":                             "set pool",
-		"client=vouch":                      "expected one of lighthouse, lodestar",
-		"feeRecipient=0x12":                 "feeRecipient",
-		"replica=2":                         "replica",
-		"group=Site A":                      "/group",
-		"builder=yes":                       "/builder",
-		"beaconNode=":                       "set beaconNode to the address of a beacon node",
-		"beaconNode=,beaconNodes=a":         "/beaconNodes",
-		"beaconNode=,beaconNodes={a,a}":     "/beaconNodes",
-		"beaconNodes={http://a}":            "beaconNode and beaconNodes are both set",
-		"builder=true," + ownClient:         "set clients.own.builderArgs",
-		"client=prysm,clients.prysm.image=": "set image to an image of prysm",
-		"client=x,clients.x.args[0]=run":    "set image to an image of x",
+		"pool=":                         "set pool",
+		"client=vouch":                  "expected one of lighthouse, lodestar",
+		"feeRecipient=0x12":             "feeRecipient",
+		"replica=2":                     "replica",
+		"group=Site A":                  "/group",
+		"builder=yes":                   "/builder",
+		"beaconNode=":                   "set beaconNode to the address of a beacon node",
+		"beaconNode=,beaconNodes=a":     "/beaconNodes",
+		"beaconNode=,beaconNodes={a,a}": "/beaconNodes",
+		"beaconNodes={http://a}":        "beaconNode and beaconNodes are both set",
+		"builder=true," + ownClient:     "set clients.own.builderArgs",
+		"network=":                      "set network",
+		"network=null,client=nimbus":    "set network",
+		"network=custom,image=,client=x,clients.x.args[0]=run": "set image to an image of x",
 	} {
 		text, err := validatorsChart(t, value)
 		require.Error(t, err, value)

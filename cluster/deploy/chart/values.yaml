@@ -1,5 +1,9 @@
 # Unknown values are rejected. Flags named here: see `keysteward server --help`.
 
+# Do not set this. The chart recognizes by its absence that `helm upgrade --reuse-values` has kept
+# the defaults of a chart before 0.12.0.
+valuesVersion: 1
+
 image:
   repository: keysteward
   # Default: the chart's appVersion.
@@ -70,8 +74,8 @@ podTokenAudience: keysteward
 # Maximum keys per pod, unless `pods` sets another one.
 maxKeysPerPod: 1000
 # Maximum validators of each pool whose exit is signed, submitted or requested within 24 hours. 0:
-# no limit.
-maxExitsPerDay: 0
+# no limit. auto: on mainnet 10 for callers other than admins, and no limit on other networks.
+maxExitsPerDay: auto
 # Holds the feature level, so that an upgrade can be taken back (docs/operate/upgrades.md). 0: no
 # limit.
 maxFeatureLevel: 0

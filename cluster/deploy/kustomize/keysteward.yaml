@@ -435,7 +435,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: keysteward-init-76d3ba0e
+  name: keysteward-init-1-aff5c666
   namespace: keysteward
   labels:
     app.kubernetes.io/name: keysteward
@@ -445,18 +445,12 @@ metadata:
 spec:
   backoffLimit: 20
   ttlSecondsAfterFinished: 600
-  # With a selector that Kubernetes generates, the Job could not be replaced by itself (--force-replace).
-  manualSelector: true
-  selector:
-    matchLabels: {batch.kubernetes.io/job-name: keysteward-init-76d3ba0e}
   template:
     metadata:
       labels:
         app.kubernetes.io/name: keysteward
         app.kubernetes.io/instance: keysteward
         app.kubernetes.io/component: init
-        batch.kubernetes.io/job-name: keysteward-init-76d3ba0e
-        job-name: keysteward-init-76d3ba0e
     spec:
       serviceAccountName: keysteward-init
       enableServiceLinks: false

@@ -34,7 +34,7 @@ func (s *secretStore) ensureCertificate(ctx context.Context, c certificate, all 
 	}
 	authority, err := s.ensureAuthority(ctx, c, all, now)
 	if errors.Is(err, ErrMissing) && !c.request.Server {
-		// The nodes run without the admin's Secret, and operators move it away together with its CA.
+		// The nodes run without the admin's Secret, and operators move it away with its CA.
 		s.print("skipped %s: its CA is not in Secret %s", c.secret, c.caSecret)
 		return nil
 	}

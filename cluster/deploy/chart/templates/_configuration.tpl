@@ -15,8 +15,8 @@ KEYSTEWARD_PODS: {{ join "," .Values.pods | quote }}
 {{- else }}
 KEYSTEWARD_WITNESS: "operator"
 {{- end }}
-{{- with .Values.maxExitsPerDay }}
-KEYSTEWARD_MAX_EXITS_PER_DAY: {{ int64 . | quote }}
+{{- with include "keysteward.maxExitsPerDay" . }}
+KEYSTEWARD_MAX_EXITS_PER_DAY: {{ quote . }}
 {{- end }}
 KEYSTEWARD_POD_TOKEN_AUDIENCE: {{ .Values.podTokenAudience | quote }}
 KEYSTEWARD_MAX_KEYS_PER_POD: {{ int .Values.maxKeysPerPod | quote }}
@@ -98,6 +98,26 @@ KEYSTEWARD_SEED_START_INDEXES: {{ toJson . | trimAll "[]" | quote }}
 {{- end }}
 {{- end -}}
 
+{{- /* A limit as text, also if it is 0. Empty for null and auto, which leave it to the servers. */ -}}
+{{- define "keysteward.limit" -}}
+{{- if not (or (kindIs "invalid" .) (eq (toString .) "auto")) -}}
+{{- int64 . -}}
+{{- end -}}
+{{- end -}}
+
+{{- /*
+Charts before 0.12.0 had the default 0. `helm upgrade --reuse-values` keeps their defaults, which lack valuesVersion, and a template
+cannot tell those from the operator's values. On mainnet either guess can cost money: no limit, or refused exits.
+*/ -}}
+{{- define "keysteward.maxExitsPerDay" -}}
+{{- $limit := include "keysteward.limit" .Values.maxExitsPerDay -}}
+{{- if or .Values.valuesVersion (ne $limit "0") -}}
+{{- $limit -}}
+{{- else if eq .Values.network.name "mainnet" -}}
+{{- fail "maxExitsPerDay is 0, which turns off mainnet's limit of exits, but --reuse-values may have taken it from the defaults of an earlier chart: upgrade once with --reset-then-reuse-values instead, which keeps only the values that you have set" -}}
+{{- end -}}
+{{- end -}}
+
 {{- define "keysteward.depositConfiguration" -}}
 {{- with .Values.deposits }}
 KEYSTEWARD_EXECUTION_RPC: {{ join "," .executionRpc | quote }}
@@ -113,7 +133,9 @@ KEYSTEWARD_COMPOUNDING: "true"
 KEYSTEWARD_ALLOWED_WITHDRAWAL_ADDRESSES: {{ join "," . | quote }}
 {{- end }}
 KEYSTEWARD_AMOUNT_GWEI: {{ int64 .amountGwei | quote }}
-KEYSTEWARD_MAX_DEPOSITS_PER_DAY: {{ int64 .maxPerDay | quote }}
+{{- with include "keysteward.limit" .maxPerDay }}
+KEYSTEWARD_MAX_DEPOSITS_PER_DAY: {{ quote . }}
+{{- end }}
 KEYSTEWARD_SPARE_KEYS: {{ int64 .spareKeys | quote }}
 KEYSTEWARD_DEPOSITS_IN_FLIGHT: {{ int64 .inFlight | quote }}
 KEYSTEWARD_MAX_FEE_GWEI: {{ int64 .maxFeeGwei | quote }}

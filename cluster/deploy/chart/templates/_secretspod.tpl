@@ -1,6 +1,6 @@
 {{- /*
 The template of the pod that creates the Secrets, or renews their certificates. It also copies the API's CA for a Gateway, and
-does only that unless `secrets` is set. With `job`, it has the labels with which Kubernetes names a pod's Job.
+does only that unless `secrets` is set.
 */ -}}
 {{- define "keysteward.secretsPod" -}}
 {{- with .root -}}
@@ -10,10 +10,6 @@ does only that unless `secrets` is set. With `job`, it has the labels with which
 metadata:
   labels: {{- include "keysteward.selector" . | nindent 4 }}
     app.kubernetes.io/component: {{ $.component }}
-    {{- with $.job }}
-    batch.kubernetes.io/job-name: {{ . }}
-    job-name: {{ . }}
-    {{- end }}
     {{- with $labels }}
     {{- toYaml . | nindent 4 }}
     {{- end }}

@@ -3,6 +3,7 @@
 pool: shared
 replicas: 2
 client: simulated
+network: custom
 feeRecipient: "0x000000000000000000000000000000000000dEaD"
 resources: {requests: {cpu: 10m, memory: 16Mi}}
 terminationGracePeriodSeconds: 45 # four epochs are 32 s

@@ -10,14 +10,14 @@ fullnameOverride: ""
 
 # One of `clients` below. To mix clients, install one release for each with the same pool.
 client: lighthouse
-# Replaces the image that `clients` has for the client. Required for Vero. Like keysteward.image, it
-# can end in @sha256:…. Set it for mainnet and Hoodi: those images are older than the dates of the
-# Gloas fork, and miss every duty from then on.
+# The client's image: a release whose notes name the date of your network's latest fork, because an
+# older one misses every duty from then on. Like keysteward.image, it can end in @sha256:….
+# Required, except on the network custom, where the default is the one in `clients`.
 image: ""
 imagePullSecrets: []
-# A name that the client knows, or custom for a network of your own. With "" the client gets no flag
-# for its network.
-network: hoodi
+# A name that the client knows, such as mainnet or hoodi, or custom for a network of your own.
+# Required.
+network: ""
 # For the network custom: a ConfigMap with its config.yaml, and for Lighthouse also
 # deposit_contract_block.txt. It is mounted at /network. With the preset minimal, Lodestar needs
 # LODESTAR_PRESET=minimal in `extraEnv`, and Prysm and Nimbus an `image` built for it.
@@ -34,7 +34,8 @@ beaconNodes: []
 # its maxExecutionPaymentGwei. For a cap above 0, Lodestar first needs
 # --allowDangerousTrustedPayments in `extraArgs`.
 builder: false
-# Used for a key until the proxy has set the pool's, and if the pool has none. Required.
+# Used for a key until the proxy has set the pool's, and if the pool has none. Required. On
+# mainnet it cannot be the zero address.
 feeRecipient: ""
 # More flags of the client. Leave its doppelganger check off: other pods sign with the same keys.
 extraArgs: []
@@ -102,6 +103,7 @@ keysteward:
     limits: {memory: 256Mi}
 
 # How each client starts without keys, with its keymanager API on 127.0.0.1:5062.
+#   image              is the default on the network custom only
 #   args               templates, in which .Values.beaconNode has all beacon nodes, separated by commas
 #   flagPerBeaconNode  repeats an argument with .Values.beaconNode for each beacon node instead
 #   restArgs           are added if the beacon nodes are URLs with http:// or https://

@@ -47,7 +47,7 @@
 {{- $args := list }}
 {{- range $client.args }}
 {{- $namesNetwork := regexMatch `\.Values\.network\b` . }}
-{{- if or (not $namesNetwork) (and $.Values.network (not $refusesName)) }}
+{{- if not (and $namesNetwork $refusesName) }}
 {{- $args = append $args . }}
 {{- end }}
 {{- end }}

@@ -29,3 +29,30 @@
 true
 {{- end -}}
 {{- end -}}
+
+{{- /*
+The client's image. A public network forks at dates that no default can know, so `clients` counts only on a network of the user's
+own: custom, or the path of its file, as Teku takes it.
+*/ -}}
+{{- define "validators.image" -}}
+{{- if .Values.image -}}
+{{- .Values.image -}}
+{{- else if or (eq .Values.network "custom") (hasPrefix "/" .Values.network) -}}
+{{- (get .Values.clients .Values.client).image | required (printf "set image to an image of %s" .Values.client) -}}
+{{- else -}}
+{{- fail (printf "set image to an image of %s whose release notes name the date of the latest fork on %s: an older client misses every duty from that fork on (docs/validators/forks.md)" .Values.client .Values.network) -}}
+{{- end -}}
+{{- end -}}
+
+{{- /* Finds the zero address after the name of a value, flag or variable for the fee recipient. */ -}}
+{{- define "validators.checkFeeRecipient" -}}
+{{- if eq (lower .Values.network) "mainnet" -}}
+{{- $places := pick .Values "feeRecipient" "extraArgs" "extraEnv" -}}
+{{- $_ := set $places (printf "clients.%s" .Values.client) (get .Values.clients .Values.client) -}}
+{{- range $name, $value := $places -}}
+{{- if regexMatch `(?i)fee[-_]?recipient\W+(value\W+)?(0x)?0+\b` (toJson (list $name $value)) -}}
+{{- fail (printf "%s has the zero address as fee recipient, which burns the fees of blocks on mainnet: give an address of your own" $name) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}

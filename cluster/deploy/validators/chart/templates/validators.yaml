@@ -4,6 +4,8 @@
 {{- end }}
 {{- $pool := required "set pool to the name of a shared pool" .Values.pool }}
 {{- $_ := required "set feeRecipient to an address, in quotes" .Values.feeRecipient }}
+{{- $_ := required "set network to mainnet, hoodi or another name that the client knows, or to custom for a network of your own" .Values.network }}
+{{- include "validators.checkFeeRecipient" . }}
 {{- $name := include "validators.fullname" . }}
 {{- $labels := dict "app.kubernetes.io/name" "validators" "app.kubernetes.io/instance" $name | toJson }}
 {{- if and .Values.serviceAccount.create (include "validators.claim" (dict "root" . "object" (print "ServiceAccount " .Values.serviceAccount.name))) }}
@@ -131,7 +133,7 @@ spec:
             - {name: pod, mountPath: /var/run/pod, readOnly: true}
       containers:
         - name: validator
-          image: {{ .Values.image | default $client.image | required (printf "set image to an image of %s" .Values.client) | quote }}
+          image: {{ include "validators.image" . | quote }}
           {{- with $client.command }}
           command: {{ toJson . }}
           {{- end }}
