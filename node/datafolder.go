@@ -87,7 +87,7 @@ func (n *Node) StopAsCopy(recorded string) {
 	n.fail(datadir.WithNextStep(
 		fmt.Errorf("%w: another process runs as %s at %s", ErrOutdatedCopy, n.ID(), recorded)))
 	if err := n.folder.MarkOutdated(); err != nil {
-		n.log.Error("cannot mark data folder as an outdated copy: never start a node from it again",
+		n.log.Error("cannot mark data folder as a copy: start no node from it before keysteward cluster recover",
 			"folder", n.cfg.DataDir, "error", err)
 	}
 }

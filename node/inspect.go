@@ -19,7 +19,7 @@ import (
 type Inspection struct {
 	NodeID    string
 	ClusterID string
-	// OutdatedCopy is true if the folder is marked as a copy whose original was seen running.
+	// OutdatedCopy is true if the folder is marked, because another process ran with its node ID.
 	OutdatedCopy bool
 	// Members are the members of the newest configuration in the log, which may not be committed.
 	Members []Member

@@ -24,8 +24,8 @@ func TestOutdatedCopyStartsOnlyAfterARecovery(t *testing.T) {
 		before := tree(t, m.cfg.DataDir)
 		_, err := Open(m.cfg, m.listen())
 		require.ErrorIs(t, err, ErrOutdatedCopy)
-		require.ErrorContains(t, err, "copy its data again, into a new folder. Otherwise set this folder aside")
-		require.NotRegexp(t, "delete|empty", err.Error())
+		require.Regexp(t, "Stop both nodes.* Then run keysteward cluster recover", err.Error())
+		require.NotRegexp(t, "delete|empty|original", err.Error())
 		require.True(t, m.inspect().OutdatedCopy)
 		require.Equal(t, before, tree(t, m.cfg.DataDir))
 
@@ -55,7 +55,7 @@ func TestOutdatedCopyJoinsNoQuorumIfItsMarkFails(t *testing.T) {
 		require.NoError(t, os.Remove(filepath.Join(outdated.cfg.DataDir, formatFile)))
 		outdated.StopAsCopy("original.test:8300")
 		require.ErrorIs(t, <-outdated.Failed(), ErrOutdatedCopy)
-		require.Contains(t, outdated.journal.String(), "cannot mark data folder as an outdated copy")
+		require.Contains(t, outdated.journal.String(), "cannot mark data folder as a copy")
 
 		ctx, cancel := context.WithTimeout(t.Context(), rafttest.Patience)
 		defer cancel()

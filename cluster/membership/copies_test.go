@@ -245,8 +245,82 @@ func TestSoleVoterWaitsWhileItsOriginalMayRun(t *testing.T) {
 
 		clone.up()
 		require.False(t, closesWithin(clone.cluster.MayStart(), time.Minute))
+		requireWaits(t, clone, "stop the node at "+clone.address+" first")
 		original.down()
 		require.True(t, closesWithin(clone.cluster.MayStart(), time.Minute), "now it looks like a move")
+		requireStored(t, clone)
+	})
+}
+
+// withSoleVoterBehindNAT returns a cluster's only node, and another node that has a copy of its
+// folder and cannot reach the address that it advertises. Both are stopped.
+func withSoleVoterBehindNAT(t *testing.T, ca *pkitest.Authority) (old, moved *testNode) {
+	t.Helper()
+	old = testNodesAt(t, []string{"127.0.35.1"}, "n1")[0]
+	moved = testNodesAt(t, []string{"127.0.36.1"}, "n1")[0]
+	configure(t, ca, old)
+	configure(t, ca, moved)
+	moved.advertised = rafttest.Addresses("127.0.36.1")[0]
+	moved.peers = []string{"n1=" + moved.advertised}
+	bootstrapAll(t, []*testNode{old})
+	old.down()
+	require.NoError(t, os.CopyFS(moved.folder, os.DirFS(old.folder)))
+	return old, moved
+}
+
+func (p *testNode) hasStored(address string) bool {
+	return slices.Equal(p.configuration().Members, []node.Member{{ID: p.node.ID(), Address: address, Voter: true}})
+}
+
+func TestSoleVoterBehindNATOutlastsItsOldMachine(t *testing.T) {
+	t.Parallel()
+	for name, listsOld := range map[string]bool{"new --peers": false, "old --peers": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			withAndWithoutTLS(t, func(t *testing.T, ca *pkitest.Authority) {
+				t.Helper()
+				old, moved := withSoleVoterBehindNAT(t, ca)
+				if listsOld {
+					moved.peers = old.peers
+				}
+				moved.up()
+				eventually(t, "the new address", func() bool { return moved.hasStored(moved.advertised) })
+				old.up()
+				never(t, func() bool { return !moved.hasStored(moved.advertised) }, time.Minute, discoveryInterval/5)
+				requireUnmarked(t, moved)
+				moved.up()
+				require.True(t, closesWithin(moved.cluster.MayStart(), time.Minute))
+				requireUnmarked(t, moved)
+			})
+		})
+	}
+}
+
+func TestSoleVoterBehindNATStopsIfItsOldMachineStillRuns(t *testing.T) {
+	t.Parallel()
+	withAndWithoutTLS(t, func(t *testing.T, ca *pkitest.Authority) {
+		t.Helper()
+		old, moved := withSoleVoterBehindNAT(t, ca)
+		old.up()
+		moved.up()
+		mayStart := moved.cluster.MayStart()
+		requireStopsAsCopy(t, moved)
+		require.False(t, closesWithin(mayStart, time.Second))
+		requireUnmarked(t, old)
+	})
+}
+
+// The node has not moved, and only its flags name an address that leads nowhere.
+func TestSoleVoterKeepsAnAddressAtWhichItReachesItself(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		p := testNodes(t, "n1")[0]
+		bootstrapAll(t, []*testNode{p})
+		p.down()
+		p.advertised = rafttest.Address()
+		p.peers = []string{"n1=" + p.advertised}
+		p.up()
+		never(t, func() bool { return !p.hasStored(p.address) }, time.Minute, discoveryInterval/5)
 	})
 }
 

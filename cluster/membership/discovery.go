@@ -94,6 +94,9 @@ func (d *discovery) step(ctx context.Context) (waiting string, err error) {
 		if err := d.node.RecordJoined(); err != nil {
 			return "", err
 		}
+		if obstacle := d.startObstacle(config, self); obstacle != nil {
+			return obstacle.Error(), nil
+		}
 		return d.noLeaderReason(ctx, config, hasLeader), nil
 	case member && hasLeader:
 		return "non-voting member: catching up", nil

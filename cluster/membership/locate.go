@@ -54,15 +54,20 @@ func locateMembers(ctx context.Context, p *peerProtocol) error {
 func (p *peerProtocol) locateAll(ctx context.Context, config node.Configuration, listed map[string]string) {
 	var requests sync.WaitGroup
 	for _, m := range config.Members {
-		requests.Go(func() { p.locate(ctx, m, listed[m.Name()]) })
+		requests.Go(func() { p.locate(ctx, m, listed[m.Name()], p.isOnlyVoter(config, m)) })
 	}
 	requests.Wait()
 }
 
+// isOnlyVoter reports whether m is this node, and no other member votes.
+func (p *peerProtocol) isOnlyVoter(config node.Configuration, m node.Member) bool {
+	return m.ID == p.node.ID() && m.Voter && config.Voters() == 1
+}
+
 // locate checks whether member m has moved, and if so makes this node use the new address. It tries
 // three addresses: the one from --peers (listed), the one that the member gave in a join request,
-// and the one in the Raft configuration.
-func (p *peerProtocol) locate(ctx context.Context, m node.Member, listed string) {
+// and the one in the Raft configuration. onlyVoter is the result of [peerProtocol.isOnlyVoter].
+func (p *peerProtocol) locate(ctx context.Context, m node.Member, listed string, onlyVoter bool) {
 	v, _ := p.claimedAddresses.LoadAndDelete(m.ID)
 	claimed, _ := v.(string)
 	if m.ID == p.node.ID() {
@@ -73,15 +78,17 @@ func (p *peerProtocol) locate(ctx context.Context, m node.Member, listed string)
 		if address == "" || address == m.Address {
 			continue
 		}
-		id, err := p.fetchIdentity(ctx, address)
-		if err != nil || id.ID != m.ID {
-			continue
-		}
-		if address == listed {
-			p.listedUnderAlias.Store(m.ID, m.Address)
-		}
 		var moved bool
-		moved, obstacle = p.hasMoved(ctx, m, address, id, address == listed)
+		switch id, err := p.fetchIdentity(ctx, address); {
+		case err == nil && id.ID == m.ID:
+			if address == listed {
+				p.listedUnderAlias.Store(m.ID, m.Address)
+			}
+			moved, obstacle = p.hasMoved(ctx, m, address, id, address == listed)
+		case onlyVoter && address == p.address:
+			// Behind NAT, a node may not reach its own address, and no other voter can check it.
+			moved, obstacle = p.hasMoved(ctx, m, address, Identity{Raft: address}, false)
+		}
 		if moved {
 			p.log.Info("member found at new address", "node", m.ID, "old", m.Address, "new", address)
 			p.node.UseAddress(m, address)
@@ -125,6 +132,10 @@ func (p *peerProtocol) moveObstacleOf(m node.Member) error {
 func (p *peerProtocol) hasMoved(
 	ctx context.Context, m node.Member, address string, found Identity, byOperator bool,
 ) (bool, error) {
+	if m.ID == p.node.ID() && address != p.address && found.Raft != p.address {
+		// Another process has this node's ID, such as the old machine that --peers still lists.
+		return false, runsTwice(m.ID, m.Address, address)
+	}
 	old, err := p.fetchIdentity(ctx, m.Address)
 	switch {
 	case ctx.Err() != nil:
@@ -134,8 +145,7 @@ func (p *peerProtocol) hasMoved(
 	case err != nil:
 		return false, stillListens(m.ID, address, m.Address)
 	case old.Raft != found.Raft:
-		return false, fmt.Errorf("%s runs twice, at %s and at %s: stop the copy and set its data folder aside",
-			m.ID, m.Address, address)
+		return false, runsTwice(m.ID, m.Address, address)
 	case !byOperator || found.Raft != address:
 		return false, nil
 	}

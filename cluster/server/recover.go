@@ -30,8 +30,9 @@ Use this command only in these cases:
     majority of the disks still exists, start those nodes instead: then no data is lost.
   - You must start from volume snapshots or other copies of data folders. This is the only
     safe way: a copy that is started directly does not know what was signed after it was
-    made, and validators are slashed. A folder that is marked as an outdated copy is
-    accepted, and the mark is removed.
+    made, and validators are slashed.
+  - A node has stopped because its data folder exists twice. Stop both nodes, and recover
+    only one of the folders, marked or not: see docs/runbook.md#a-node-is-a-copy.
 
 WARNING: every change after the node's last log entry is lost, even if it was acknowledged.
 This includes key assignments, signed deposits and token revocations. The effect is the
@@ -105,7 +106,7 @@ type recoverResult struct {
 	LastIndex uint64 `json:"lastIndex"`
 	// Members maps IDs to Raft addresses.
 	Members map[string]string `json:"members"`
-	// OutdatedCopy is true if the folder is marked as a copy whose original was seen running.
+	// OutdatedCopy is true if the folder is marked, because another process ran with its node ID.
 	OutdatedCopy bool `json:"outdatedCopy,omitempty"`
 	// Copy is the folder with the previous data. It is set only by a recovery.
 	Copy string `json:"copy,omitempty"`
@@ -136,6 +137,9 @@ func (o *recoverOptions) show(cmd *cobra.Command, log *slog.Logger) error {
 	}
 	cli.SetResult(cmd, newRecoverResult(found, ""))
 	showInspection(cmd.OutOrStdout(), found)
+	if found.OutdatedCopy {
+		fmt.Fprint(cmd.OutOrStdout(), twoFolders)
+	}
 	meta := found.View.Meta()
 	fmt.Fprintf(cmd.OutOrStdout(),
 		"\nA recovery loses every change after the last entry, including exports and imports. If you have a backup\n"+
@@ -146,6 +150,13 @@ func (o *recoverOptions) show(cmd *cobra.Command, log *slog.Logger) error {
 	}
 	return errNotDone
 }
+
+const twoFolders = `
+Either folder can lack what the other has signed, so neither may sign again as it is. Stop both
+nodes and any other members, and keep them from starting. Then run keysteward cluster recover with
+--yes on only one of the folders: its low watermark covers what either has signed. Choose the one
+that has your latest changes, which term and index do not show. See docs/runbook.md#a-node-is-a-copy.
+`
 
 func (o *recoverOptions) run(cmd *cobra.Command, log *slog.Logger) error {
 	done, err := node.Recover(node.Recovery{
@@ -160,10 +171,6 @@ func (o *recoverOptions) run(cmd *cobra.Command, log *slog.Logger) error {
 	fmt.Fprintf(out, "\n%s is the only member of cluster %s now, at %s. It continues at term %d, index %d.\n",
 		done.Before.NodeID, done.Before.ClusterID, done.Address, done.Term, done.Index)
 	fmt.Fprintf(out, "The previous data is in %s.\n\n", done.Copy)
-	if done.Before.OutdatedCopy {
-		fmt.Fprintf(out, "This folder was a copy. BEFORE you start this node, make sure that the original %s never "+
-			"starts again. Otherwise both would sign.\n", done.Before.NodeID)
-	}
 	others := false
 	for _, m := range done.Before.Members {
 		if m.ID == done.Before.NodeID {
@@ -175,13 +182,24 @@ func (o *recoverOptions) run(cmd *cobra.Command, log *slog.Logger) error {
 					"could form a second cluster:")
 		}
 		others = true
-		fmt.Fprintf(out, "  %s at %s%s\n",
-			m.ID, m.Address, map[bool]string{
-				true: "   WARNING: a process listens there now",
-			}[isListening(cmd.Context(), m.Address)])
+		showMemberToStop(cmd, m)
+	}
+	if done.Before.OutdatedCopy {
+		twin, _ := node.Configuration{Members: done.Before.Members}.Find(done.Before.NodeID)
+		fmt.Fprintln(out, "BEFORE you start this node, stop and disable the other node with its ID, and move that "+
+			"node's data folder aside. Otherwise both would sign:")
+		showMemberToStop(cmd, twin)
 	}
 	fmt.Fprint(out, afterRecovery)
 	return nil
+}
+
+func showMemberToStop(cmd *cobra.Command, m node.Member) {
+	warning := ""
+	if isListening(cmd.Context(), m.Address) {
+		warning = "   WARNING: a process listens there now"
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "  %s at %s%s\n", m.ID, m.Address, warning)
 }
 
 const afterRecovery = `
@@ -221,7 +239,7 @@ func showInspection(w io.Writer, i node.Inspection) {
 	row("node", "%s", i.NodeID)
 	row("cluster", "%s", i.ClusterID)
 	if i.OutdatedCopy {
-		row("outdated copy", "the original was seen running and may have newer data: prefer the original's folder")
+		row("marked", "the data folder exists twice: another process ran as this node")
 	}
 	row("last entry", "term %d, index %d", i.LastTerm, i.LastIndex)
 	if !i.LastAt.IsZero() {

@@ -20,12 +20,16 @@ func (c *components) run(ctx context.Context, o *nodeOptions) error {
 	defer stop()
 	g, background := errgroup.WithContext(background)
 	g.Go(func() error { return c.cluster.Run(background) })
+	for _, run := range c.backgroundTasks() {
+		g.Go(func() error { return run(background) })
+	}
 	var failure error
 	select {
 	case <-c.cluster.MayStart():
 		c.node.Start(controllers...)
-		for _, run := range c.backgroundTasks() {
-			g.Go(func() error { return run(background) })
+		// The signer waits too, because it signs some messages without a leadership session.
+		if c.signer != nil {
+			g.Go(func() error { return c.signerAPI.Serve(background, c.signerListener, c.tls) })
 		}
 		failure = c.awaitEnd(ctx, background, o)
 	case <-ctx.Done():
@@ -69,6 +73,7 @@ func (c *components) awaitEnd(ctx, background context.Context, o *nodeOptions) e
 }
 
 // backgroundTasks returns the functions that run on every node, whether or not it is the leader.
+// They also run before the node is started, so that the API can say what it waits for.
 func (c *components) backgroundTasks() []func(context.Context) error {
 	list := []func(context.Context) error{
 		func(ctx context.Context) error { c.node.LogReadiness(ctx); return nil },
@@ -112,9 +117,7 @@ func (c *components) backgroundTasks() []func(context.Context) error {
 		list = append(list, c.auditFile.Run)
 	}
 	if c.signer != nil {
-		list = append(list, c.signer.Run, func(ctx context.Context) error {
-			return c.signerAPI.Serve(ctx, c.signerListener, c.tls)
-		})
+		list = append(list, c.signer.Run)
 	}
 	if c.replicaWatcher != nil {
 		list = append(list, c.replicaWatcher.Run)

@@ -5,7 +5,9 @@ package scenarios
 import (
 	"bytes"
 	"context"
+	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -15,6 +17,7 @@ import (
 
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/test/porttest"
 )
 
 // A copy finds its original, and is killed as soon as it has written its mark. The original is then
@@ -43,25 +46,96 @@ func TestOutdatedCopyStaysMarkedAfterAKill(t *testing.T) {
 	require.NoError(t, points.Release(node.PointCopyMarked))
 	l.stopNode(t, original, syscall.SIGTERM)
 
-	run := func(args ...string) (string, error) {
-		var out bytes.Buffer
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
-		defer cancel()
-		err := l.Execute(ctx, args, &out, &out)
-		return out.String(), err
-	}
 	folder := []string{"--data-dir", l.DataDir(copied)}
 	for _, place := range []int{copied, original} {
-		out, err := run(slices.Concat(l.ServerArgs(place), folder, l.Flags(place))...)
+		out, err := l.runToEnd(t, slices.Concat(l.ServerArgs(place), folder, l.Flags(place))...)
 		require.Error(t, err)
-		require.Contains(t, out, "the data folder is an outdated copy")
+		require.Contains(t, out, "the data folder exists twice")
 	}
 	for _, flag := range []string{"--inspect", "--yes"} {
-		out, err := run(slices.Concat([]string{"cluster", "recover", flag}, folder)...)
+		out, err := l.runToEnd(t, slices.Concat([]string{"cluster", "recover", flag}, folder)...)
 		require.NoError(t, err, out)
-		require.Contains(t, out, "outdated copy")
-		require.Equal(t, flag == "--yes", strings.Contains(out, "never starts again. Otherwise both would sign"), out)
+		require.Contains(t, out, "the data folder exists twice")
+		require.Equal(t, flag == "--yes", strings.Contains(out, "Otherwise both would sign"), out)
 	}
 	l.startNode(t, copied)
 	require.Equal(t, before.ClusterID, l.awaitVoters(t, 1).ClusterID)
+}
+
+// runToEnd runs the program with exactly these arguments, and returns all that it has printed.
+func (l *launcher) runToEnd(t *testing.T, args ...string) (string, error) {
+	t.Helper()
+	var out bytes.Buffer
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	err := l.Execute(ctx, args, &out, &out)
+	return out.String(), err
+}
+
+// runElsewhere runs the first node on a folder at other addresses, until it stops.
+func (l *launcher) runElsewhere(t *testing.T, folder string) (string, error) {
+	t.Helper()
+	raft := porttest.Reserve(t).String()
+	return l.runToEnd(t, append(l.ServerArgs(0), "--data-dir", folder, "--raft-addr", raft, "--advertise-raft", raft,
+		"--api-addr", address(0), "--signer-addr", address(0), "--audit-file", filepath.Join(t.TempDir(), "audit"))...)
+}
+
+// A node meets its twin, and the operator follows its advice with the folder that lacks a block.
+func TestRecoveryCoversWhatTheOtherFolderSigned(t *testing.T) {
+	t.Parallel()
+	for name, olderIsMarked := range map[string]bool{"older folder marked": true, "newer folder marked": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := newLauncher(t, 1)
+			require.NoError(t, l.StartNodes(t.Context()))
+			require.NoError(t, l.InitSeed(t.Context()))
+			pod := newSigningPod(t, l.Path(), "before")
+			startOn := func(folder string) {
+				l.Flags = func(int) []string { return []string{"--data-dir", folder} }
+				l.startNode(t, 0)
+				l.awaitVoters(t, 1)
+			}
+			newer := l.DataDir(0)
+			older := filepath.Join(t.TempDir(), "older")
+			l.stopNode(t, 0, syscall.SIGTERM)
+			require.NoError(t, os.CopyFS(older, os.DirFS(newer)))
+			startOn(newer)
+			pod.awaitHealth(0, "UP")
+			slot := pod.epoch(0)
+			pod.signs(0, pod.keys[0], pod.file.Beacon.Block(slot, 0))
+
+			marked := older
+			if !olderIsMarked {
+				marked = newer
+				l.stopNode(t, 0, syscall.SIGTERM)
+				startOn(older)
+			}
+			l.requireAdviceToRecover(t, marked)
+
+			l.stopNode(t, 0, syscall.SIGTERM)
+			out, err := l.runToEnd(t, "cluster", "recover", "--yes", "--data-dir", older)
+			require.NoError(t, err, out)
+			startOn(older)
+			out, err = l.keysteward(t, "restore", "confirm", "--validators-stopped", "--wait")
+			require.NoError(t, err, out)
+			next := newSigningPod(t, l.Path(), "before")
+			require.Contains(t, next.keys, pod.keys[0])
+			require.Contains(t,
+				next.refused(0, pod.keys[0], pod.file.Beacon.Block(slot, 1), http.StatusPreconditionFailed),
+				"another validator may have signed")
+		})
+	}
+}
+
+// requireAdviceToRecover starts a twin of the running node on the folder.
+func (l *launcher) requireAdviceToRecover(t *testing.T, folder string) {
+	t.Helper()
+	stopped, err := l.runElsewhere(t, folder)
+	require.Error(t, err)
+	inspected, err := l.runToEnd(t, "cluster", "recover", "--inspect", "--data-dir", folder)
+	require.NoError(t, err, inspected)
+	for _, out := range []string{stopped, inspected} {
+		require.Regexp(t, `(?s)exists twice.*Stop both\snodes.*Then run keysteward cluster recover`, out)
+		require.NotRegexp(t, "the original|outdated copy", out)
+	}
 }

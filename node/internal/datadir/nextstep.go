@@ -9,9 +9,10 @@ import (
 const emptyFolderStep = "If the other members are a majority, start this node with an empty data folder: " +
 	"docs/runbook.md#a-disk-is-lost. Never empty the folders of half or more of the voters"
 
-const outdatedCopyStep = "The node will not start again, because it would sign from an outdated state. To move the " +
-	"member, stop the original and copy its data again, into a new folder. Otherwise set this folder aside, " +
-	"but keep it: keysteward cluster recover can still use it. See docs/runbook.md#a-node-is-a-copy"
+const outdatedCopyStep = "Either folder can lack what the other has signed, so neither may sign again as it is. " +
+	"Stop both nodes and any other members now, and keep them from starting. Then run keysteward cluster recover " +
+	"on one of the folders: its low watermark covers what either has signed. " +
+	"docs/runbook.md#a-node-is-a-copy has the steps, and a shorter way for clusters of three or more"
 
 // WithNextStep appends advice for the operator to an error about the data folder.
 func WithNextStep(err error) error {

@@ -14,9 +14,10 @@ import (
 // so that older versions refuse the folder too. Both numbers must have the same length.
 const outdatedFormat = 9
 
-// ErrOutdatedCopy says that the folder is a copy whose original was seen running. A node that ran
-// on it could help to form a second cluster.
-var ErrOutdatedCopy = errors.New("the data folder is an outdated copy")
+// ErrOutdatedCopy says that another process was seen running with this folder's node ID. Either of
+// the two folders can be the outdated one. A node that ran on this one could help to form a second
+// cluster.
+var ErrOutdatedCopy = errors.New("the data folder exists twice")
 
 // PointMarked is where tests kill a process that has just marked its folder as an outdated copy.
 const PointMarked failpoint.Name = "copy-marked"
@@ -31,7 +32,7 @@ func (f *Folder) Outdated() (bool, error) {
 // on. The stores must be open.
 func (f *Folder) MarkOutdated() error {
 	if err := f.overwriteFormat(outdatedFormat); err != nil {
-		return fmt.Errorf("mark the data folder as an outdated copy: %w", err)
+		return fmt.Errorf("mark the data folder as a copy: %w", err)
 	}
 	failpoint.Reach(PointMarked)
 	return nil
@@ -45,7 +46,7 @@ func (f *Folder) ForgetOutdated() error {
 		return err
 	}
 	if err := f.overwriteFormat(dataFormat); err != nil {
-		return fmt.Errorf("remove the outdated-copy marker: %w", err)
+		return fmt.Errorf("remove the mark of a copy: %w", err)
 	}
 	return nil
 }

@@ -29,8 +29,9 @@ var stalledCommits = Check{Kinds: []*Kind{WritesStalled, MemberLagging}, Find: c
 // commitItems returns the items about writes that do not commit. The item for a stall of all writes
 // has no grace period, because the readiness check that it relies on fails only after a delay.
 // There are no items without an elected leader, because the item "No leader" covers that case.
+// It also covers an elected node that waits because of its old address.
 func commitItems(f *facts.Facts) (items []Item) {
-	if f.Status.ElectedID == "" || f.Status.Removed {
+	if f.Status.ElectedID == "" || f.Status.Removed || oldAddressReason(f) != "" {
 		return nil
 	}
 	if detail := commitStallReason(f); detail != "" {

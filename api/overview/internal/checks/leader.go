@@ -10,6 +10,7 @@ import (
 	"github.com/keysteward/keysteward/api/overview/internal/scope"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 var NoLeader = &Kind{
@@ -79,6 +80,7 @@ func leaderItems(f *facts.Facts) []Item {
 	if len(f.Cluster.Members) == 0 {
 		explainEmptyNode(&it, f.Readiness)
 	} else {
+		explainByOldAddress(f, &it)
 		explainByLostDisks(f, &it)
 	}
 	return []Item{it}
@@ -124,6 +126,28 @@ func explainEmptyNode(it *Item, checks []node.Check) {
 	}
 	it.Text += " This node has no data: it is new, or has lost its disk."
 	it.Action += " If a majority of the nodes lost their disks, " + quorumRunbook
+}
+
+// oldAddressReason returns why this node has no leader, if that is because a moved member may still
+// run at its old address. Otherwise it returns "".
+func oldAddressReason(f *facts.Facts) string {
+	reason := f.Reports[f.Status.NodeID].Failing[facts.ClusterCheck]
+	if f.Status.LeaderID != "" || !strings.Contains(reason, format.StillListens) {
+		return ""
+	}
+	return strings.TrimPrefix(reason, "no leader: ")
+}
+
+// explainByOldAddress rewrites the item about a missing leader if there is an [oldAddressReason].
+func explainByOldAddress(f *facts.Facts, it *Item) {
+	reason := oldAddressReason(f)
+	if reason == "" {
+		return
+	}
+	it.Text = outageText(f) + ". " + withReason("This node waits", reason)
+	it.Action = "Find out what that process is before you stop it: this node goes on as soon as it ends."
+	it.Command = ""
+	it.Grace = 0
 }
 
 // explainByLostDisks rewrites the item about a missing leader if starting nodes or repairing the

@@ -73,7 +73,7 @@ var memberReadiness = Check{
 func readinessItems(f *facts.Facts) (items []Item) {
 	for m, r := range f.Reachable() {
 		for name, detail := range r.Failing {
-			needsLeader := slices.Contains([]string{facts.LeaderCheck, "caught-up", "cluster"}, name)
+			needsLeader := slices.Contains([]string{facts.LeaderCheck, "caught-up", facts.ClusterCheck}, name)
 			followsFromNoLeader := f.Cluster.Leader == "" && needsLeader
 			if !followsFromNoLeader && !reportedElsewhere(r, name) {
 				items = append(items, readinessItem(m, name, detail))

@@ -22,6 +22,7 @@ const MaxLag = 1000
 const (
 	UnsealedCheck    = "unsealed"
 	LeaderCheck      = "leader"
+	ClusterCheck     = "cluster"
 	DiskCheck        = "disk"
 	DiskSpeedCheck   = "disk-speed"
 	ClockCheck       = "clock"
