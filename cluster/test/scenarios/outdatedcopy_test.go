@@ -7,6 +7,7 @@ import (
 	"context"
 	"net/http"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -118,10 +119,15 @@ func TestRecoveryCoversWhatTheOtherFolderSigned(t *testing.T) {
 			startOn(older)
 			out, err = l.keysteward(t, "restore", "confirm", "--validators-stopped", "--wait")
 			require.NoError(t, err, out)
-			next := newSigningPod(t, l.Path(), "before")
-			require.Contains(t, next.keys, pod.keys[0])
+			out, err = l.keysteward(t, "allocate", "--remote-signer", "--pod", pod.name, "--keys", "2",
+				"--pod-uid", path.Base(pod.user), "--layout", "teku", "--out", filepath.Join(t.TempDir(), "pod"))
+			require.NoError(t, err, out)
+			// The first request for a current slot stores the watermark, even if it is refused.
+			signer := pod.client(0)
+			defer signer.Close()
+			_, _ = signer.Sign(t.Context(), pod.keys[0], pod.file.Beacon.Attestation(pod.epoch(0), 0))
 			require.Contains(t,
-				next.refused(0, pod.keys[0], pod.file.Beacon.Block(slot, 1), http.StatusPreconditionFailed),
+				pod.refused(0, pod.keys[0], pod.file.Beacon.Block(slot, 1), http.StatusPreconditionFailed),
 				"another validator may have signed")
 		})
 	}
