@@ -257,9 +257,12 @@ func checkSigned(s *fsmpb.SignedDeposit) *Refusal {
 	return nil
 }
 
-// MaxAttempts is the maximum number of transactions for one deposit. Each has a higher fee than the
-// one before, so only a fault reaches this limit.
+// MaxAttempts is the maximum number of transactions with rising fees for one nonce, which only a
+// fault reaches. One more may follow if it lowers the fee cap.
 const MaxAttempts = 64
+
+// MayLowerFeeCaps reports whether the feature level allows a replacement with a lower fee cap.
+func (v *View) MayLowerFeeCaps() bool { return feeCapsCanFall.holdsIn(v.Meta()) }
 
 // replaceDeposit records a replacement transaction before it is sent. All transactions of a deposit
 // have the same nonce, so the chain includes only one of them. All of them are kept, because any of
@@ -270,7 +273,7 @@ func (w depositTxn) replaceDeposit(c *fsmpb.ReplaceDeposit) Result {
 	if d == nil || !isPending(d) {
 		return Result{Refusal: refuseDepositNotPending(c.GetPubkey())}
 	}
-	refusal := cmp.Or(refuseRehearsal(w.meta), checkReplacement(c.GetPubkey(), d.GetAttempts(), a))
+	refusal := cmp.Or(refuseRehearsal(w.meta), w.checkReplacement(c.GetPubkey(), d.GetAttempts(), a))
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
@@ -281,17 +284,25 @@ func (w depositTxn) replaceDeposit(c *fsmpb.ReplaceDeposit) Result {
 	return Result{}
 }
 
-func checkReplacement(pubkey []byte, attempts []*fsmpb.Attempt, a *fsmpb.Attempt) *Refusal {
+// checkReplacement checks a further transaction for a nonce. Either both of its fees rise, or its
+// fee cap falls, which frees a nonce whose last transaction offers more than clients accept.
+func (w depositTxn) checkReplacement(pubkey []byte, attempts []*fsmpb.Attempt, a *fsmpb.Attempt) *Refusal {
 	last := attempts[len(attempts)-1]
+	raises := a.GetFeeCapWei() > last.GetFeeCapWei() && a.GetTipWei() > last.GetTipWei()
+	lowers := w.follows(feeCapsCanFall) && a.GetFeeCapWei() < last.GetFeeCapWei()
+	most := MaxAttempts
+	if lowers {
+		most++
+	}
 	switch {
 	case a.GetNonce() != last.GetNonce():
 		return refuseReplacementNonceDiffers(a.GetNonce(), pubkey, last.GetNonce())
-	case a.GetFeeCapWei() <= last.GetFeeCapWei() || a.GetTipWei() <= last.GetTipWei():
+	case !raises && !lowers:
 		return refuseReplacementFeeLow(pubkey, last.GetFeeCapWei(), last.GetTipWei())
 	case len(a.GetRaw()) == 0 || len(a.GetRaw()) > maxTransactionBytes || len(a.GetTxHash()) != 32 ||
 		hasAttempt(attempts, a.GetTxHash()):
 		return refuseReplacementInvalid(pubkey, len(a.GetRaw()), a.GetTxHash())
-	case len(attempts) >= MaxAttempts:
+	case len(attempts) >= most:
 		return refuseReplacedTooOften(pubkey, len(attempts)-1)
 	}
 	return nil

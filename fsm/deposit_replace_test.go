@@ -81,3 +81,37 @@ func TestInvalidReplacementIsRefused(t *testing.T) {
 	}
 	r.refused(Invalid, &fsmpb.ReplaceDeposit{Pubkey: key, Attempt: replacement(second)})
 }
+
+func TestFeeCapCanFallEvenAfterTheLastRaise(t *testing.T) {
+	t.Parallel()
+	r, key, _, last := replaced(t)
+	for range MaxAttempts - 2 {
+		last = replacement(last)
+		r.ok(&fsmpb.ReplaceDeposit{Pubkey: key, Attempt: last})
+	}
+	lowered := replacement(last)
+	lowered.FeeCapWei -= 2
+	lowered.TipWei = 1
+	lowered.Nonce++
+	r.refused(StaleNonce, &fsmpb.ReplaceDeposit{Pubkey: key, Attempt: lowered})
+	lowered.Nonce--
+	r.ok(&fsmpb.ReplaceDeposit{Pubkey: key, Attempt: lowered})
+	require.Len(t, r.View().Deposit(key).GetAttempts(), MaxAttempts+1)
+	lowered.FeeCapWei--
+	lowered.TxHash = hash32(0xee)
+	r.refused(Invalid, &fsmpb.ReplaceDeposit{Pubkey: key, Attempt: lowered})
+}
+
+func TestLowerFeeCapNeedsItsFeatureLevel(t *testing.T) {
+	t.Parallel()
+	r := newReplicaAt(t, NetworkChangeLevel)
+	key := r.addFreeKeys(1)[0]
+	r.ok(topUp("x", key, 1))
+	first := signed(r.account().GetNextNonce(), key).GetAttempt()
+	r.ok(&fsmpb.SignStakeChange{Id: "x", Attempt: first})
+	lowered := &fsmpb.SignStakeChange{Id: "x", Attempt: replacement(first)}
+	lowered.Attempt.FeeCapWei = first.GetFeeCapWei() - 1
+	r.refused(Invalid, lowered)
+	r.ok(&fsmpb.RaiseFeatureLevel{Level: DefaultsLevel})
+	r.ok(lowered)
+}

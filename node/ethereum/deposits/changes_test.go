@@ -26,12 +26,17 @@ import (
 // owns.
 func stakedScene(t *testing.T, c *chaintest.Chain, number int) (s *scene, key []byte) {
 	t.Helper()
+	return stakedSceneAt(t, c, number, fsm.FeatureLevel)
+}
+
+func stakedSceneAt(t *testing.T, c *chaintest.Chain, number int, level uint32) (s *scene, key []byte) {
+	t.Helper()
 	s = newScene(t, c, number, func(cfg *Config) {
 		cfg.Withdrawal = Withdrawal{Kind: Compounding, To: cfg.Funding.Address()}
 		cfg.AmountGwei = 64 * validator.GweiPerETH
 		cfg.ReplaceAfter = 1
 	})
-	s.Propose(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
+	s.Propose(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: level}))
 	s.Ask("a", 1)
 	s.runUntilStable(s.controller(), s.Begin())
 	s.requirePaid(1)
@@ -115,12 +120,28 @@ func TestStakeChangesReachTheBeaconChain(t *testing.T) {
 // The client rejects the first attempt, so the steps include a replacement.
 func testTopUpIsPaidOnce(t *testing.T, stride int) {
 	t.Helper()
+	topUpWithFaults(t, stride, func(s *scene) {
+		s.Front.Refusing(func(call chaintest.Call) bool {
+			return isSending(call) && len(s.Machine.View().StakeChange("x").GetAttempts()) == 1
+		})
+	})
+}
+
+// The steps include a replacement with a lower fee cap.
+func testOverpricedTopUpIsPaidOnce(t *testing.T, stride int) {
+	t.Helper()
+	topUpWithFaults(t, stride, func(s *scene) { s.signChangeAt("x", 1201) })
+}
+
+// topUpWithFaults calls prepare after the top-up "x" is planned.
+func topUpWithFaults(t *testing.T, stride int, prepare func(*scene)) {
+	t.Helper()
 	for _, fault := range []string{"killed before a step", "killed after a step", "paused"} {
 		t.Run(fault, func(t *testing.T) {
 			t.Parallel()
 			c := chaintest.NewChain(t)
 			step := 1
-			for topUpWithFault(t, c, fault, step) {
+			for topUpWithFault(t, c, fault, step, prepare) {
 				step += stride
 			}
 			require.Greater(t, step, 10)
@@ -128,13 +149,11 @@ func testTopUpIsPaidOnce(t *testing.T, stride int) {
 	}
 }
 
-func topUpWithFault(t *testing.T, c *chaintest.Chain, fault string, step int) (reached bool) {
+func topUpWithFault(t *testing.T, c *chaintest.Chain, fault string, step int, prepare func(*scene)) (reached bool) {
 	t.Helper()
 	s, key := stakedScene(t, c, step)
 	s.planChange("x", topUpOf(key, 5))
-	s.Front.Refusing(func(call chaintest.Call) bool {
-		return call.Method == "eth_sendRawTransaction" && len(s.Machine.View().StakeChange("x").GetAttempts()) == 1
-	})
+	prepare(s)
 	ctx, die := context.WithCancel(t.Context())
 	defer die()
 	paused, wake := context.WithCancel(t.Context())

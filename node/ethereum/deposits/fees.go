@@ -28,6 +28,10 @@ const (
 	// minTip is the minimum tip in wei per gas. Execution clients reject transactions without a
 	// tip.
 	minTip = params.GWei
+	// maxTransactionFee is the highest gas limit times fee cap, in wei, that go-ethereum and Besu
+	// accept by default. They refuse a transaction above it however low the base fee is, and its
+	// nonce would block all later transactions of the account.
+	maxTransactionFee = params.Ether
 )
 
 // quantity is a number in the hexadecimal format of JSON-RPC.
@@ -38,26 +42,50 @@ type fees struct {
 	capWei, tipWei *big.Int
 }
 
-// feesNow returns the fees for a new transaction. They are high enough even if the base fee
-// doubles, but are capped at maxWei per gas. It returns a reason to wait if maxWei does not cover
-// the current base fee and tip.
-func feesNow(onChain chainView, maxWei uint64) (fees, *waiting.Reason) {
-	limit := new(big.Int).SetUint64(maxWei)
-	tip := maxBig(onChain.tip, big.NewInt(minTip))
-	if need := new(big.Int).Add(tip, onChain.Head.BaseFee.ToInt()); need.Cmp(limit) > 0 {
-		return fees{}, waiting.For(waiting.FeeCapReached,
-			"a deposit needs %s gwei per gas, more than --max-fee-gwei %s: wait for lower fees or raise the limit",
-			format.Gwei(need), format.Gwei(limit))
+// feeLimit is the highest fee cap that a transaction may have.
+type feeLimit struct {
+	wei *big.Int
+	// advice names the limit and says what to do, for a message.
+	advice string
+}
+
+// feeLimit returns the limit for a transaction with this gas limit. It is MaxFeeWei, or less if the
+// transaction would otherwise reach maxTransactionFee.
+func (c Config) feeLimit(gas uint64) feeLimit {
+	configured := new(big.Int).SetUint64(c.MaxFee())
+	accepted := new(big.Int).SetUint64((maxTransactionFee - 1) / gas)
+	if accepted.Cmp(configured) < 0 {
+		return feeLimit{accepted, "the 1 ETH that execution clients allow for the gas of one transaction: " +
+			"wait for lower fees"}
 	}
-	return feesOf(onChain, maxWei), nil
+	return feeLimit{configured, fmt.Sprintf("--max-fee-gwei %s: wait for lower fees or raise the limit",
+		format.Gwei(configured))}
+}
+
+// isOverpriced reports whether execution clients refuse an attempt because of maxTransactionFee.
+// Only older versions signed such attempts.
+func isOverpriced(a *fsmpb.Attempt, gas uint64) bool {
+	return a.GetFeeCapWei() > maxTransactionFee/gas
+}
+
+// feesNow returns the fees for a new transaction. They are high enough even if the base fee
+// doubles, unless the limit forbids that. It returns a reason to wait if the limit does not cover
+// the current base fee and tip.
+func feesNow(onChain chainView, limit feeLimit) (fees, *waiting.Reason) {
+	f := feesOf(onChain, limit)
+	if need := new(big.Int).Add(f.tipWei, onChain.Head.BaseFee.ToInt()); need.Cmp(limit.wei) > 0 {
+		return fees{}, waiting.For(waiting.FeeCapReached,
+			"a transaction needs %s gwei per gas, which exceeds %s", format.Gwei(need), limit.advice)
+	}
+	return f, nil
 }
 
 // feesOf returns the fees for a new transaction. The fee cap is twice the base fee plus the tip,
-// but at most maxWei, even if that is too low for inclusion.
-func feesOf(onChain chainView, maxWei uint64) fees {
+// but at most the limit, even if that is too low for inclusion.
+func feesOf(onChain chainView, limit feeLimit) fees {
 	tip := maxBig(onChain.tip, big.NewInt(minTip))
 	capWei := new(big.Int).Lsh(onChain.Head.BaseFee.ToInt(), 1)
-	return fees{capWei: minBig(capWei.Add(capWei, tip), new(big.Int).SetUint64(maxWei)), tipWei: tip}
+	return fees{capWei: minBig(capWei.Add(capWei, tip), limit.wei), tipWei: tip}
 }
 
 // affordableKeys returns as many keys from the start of the list as the funding account can pay
@@ -121,7 +149,7 @@ func (c Config) MaxFee() uint64 { return cmp.Or(c.MaxFeeWei, DefaultMaxFeeGwei*p
 // KeyCost estimates the balance in wei that one more deposit needs at the given gas price in wei.
 // Like the fees of a real deposit, the estimate allows the base fee to double.
 func (c Config) KeyCost(gasPrice *big.Int) *big.Int {
-	fee := minBig(new(big.Int).Lsh(gasPrice, 1), new(big.Int).SetUint64(c.MaxFee()))
+	fee := minBig(new(big.Int).Lsh(gasPrice, 1), c.feeLimit(gasLimit).wei)
 	wei := new(big.Int).Mul(fee, big.NewInt(gasLimit))
 	return wei.Add(wei, chain.GweiToWei(c.AmountGwei))
 }

@@ -53,7 +53,7 @@ func TestFeesRespectTheCap(t *testing.T) {
 	at := func(base, tip int64) chainView {
 		return chainView{Status: chain.Status{Head: &chain.Block{BaseFee: (*hexutil.Big)(gwei(base))}}, tip: gwei(tip)}
 	}
-	const most = 2000 * params.GWei
+	most := Config{}.feeLimit(gasLimit)
 	got, w := feesNow(at(10, 2), most)
 	require.Nil(t, w)
 	require.Equal(t, gwei(22), got.capWei)

@@ -47,7 +47,7 @@ func (it *depositIteration) countFunds() (*fsmpb.Funds, error) {
 	}
 	waiting := 0
 	cost := new(big.Int)
-	fees := feesOf(it.chain, cfg.MaxFeeWei)
+	fees := feesOf(it.chain, cfg.feeLimit(gasLimit))
 	for d := range view.ToSign() {
 		waiting++
 		cost.Add(cost, it.maxCost(view.Key(d.GetPubkey()), fees))

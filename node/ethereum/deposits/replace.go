@@ -11,14 +11,15 @@ import (
 	"github.com/ethereum/go-ethereum/core/types"
 
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 	"github.com/keysteward/keysteward/node/failpoint"
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// replaceStuck signs a replacement for every transaction that has been pending for too long, and
-// commits it to the Raft log. The replacement has the same nonce and higher fees. The earlier
-// transactions are still tracked, because any of them can be the one that is included.
+// replaceStuck signs a replacement for every transaction that is stuck, and commits it to the Raft
+// log. The replacement has the same call and nonce, and other fees. The earlier transactions are
+// still tracked, because any of them can be the one that is included.
 func (it *depositIteration) replaceStuck(ctx context.Context) error {
 	if !it.view.MayReplace() {
 		return nil
@@ -28,15 +29,14 @@ func (it *depositIteration) replaceStuck(ctx context.Context) error {
 		return err
 	}
 	for _, d := range it.stuckTransactions() {
-		last := d.GetAttempts()[len(d.GetAttempts())-1]
-		bumped, w := it.replacementFees(d)
+		next, w := it.replacementFees(d)
 		if w != nil {
 			it.addReason(w)
 			continue
 		}
-		need := new(big.Int).Sub(bumped.capWei, new(big.Int).SetUint64(last.GetFeeCapWei()))
-		need.Mul(need, new(big.Int).SetUint64(gasLimitOf(d)))
-		if need.Add(need, reserved).Cmp(it.chain.balance) > 0 {
+		extra := extraCost(d, next)
+		need := new(big.Int).Add(reserved, extra)
+		if extra.Sign() > 0 && need.Cmp(it.chain.balance) > 0 {
 			it.addReason(waiting.For(waiting.InsufficientFunds,
 				"funding account %s has %s ETH, but raising the fees for %s would bring the cost of the deposits "+
 					"in flight to %s ETH: add ETH",
@@ -44,7 +44,7 @@ func (it *depositIteration) replaceStuck(ctx context.Context) error {
 			continue
 		}
 		reserved = need
-		if err := it.replaceOne(ctx, d, bumped); err != nil {
+		if err := it.replaceOne(ctx, d, next); err != nil {
 			// A reason to wait is only recorded, so that transactions signed earlier are still
 			// sent.
 			return it.addIfReason(err)
@@ -53,10 +53,20 @@ func (it *depositIteration) replaceStuck(ctx context.Context) error {
 	return nil
 }
 
+// extraCost returns by how many wei a replacement can cost more than all earlier attempts.
+func extraCost(d transaction, f fees) *big.Int {
+	var highest uint64
+	for _, a := range d.GetAttempts() {
+		highest = max(highest, a.GetFeeCapWei())
+	}
+	extra := new(big.Int).Sub(f.capWei, new(big.Int).SetUint64(highest))
+	return maxBig(extra.Mul(extra, new(big.Int).SetUint64(gasLimitOf(d))), new(big.Int))
+}
+
 // stuckTransactions lists the transactions that need a replacement, ordered by nonce. A transaction
 // is stuck if its newest attempt has been pending for ReplaceAfter blocks, and one of two
 // conditions is met: the attempt has the account's next nonce on the chain, or its fee cap is below
-// the current base fee plus the minimum tip.
+// the current base fee plus the minimum tip. An overpriced attempt is stuck at once.
 func (it *depositIteration) stuckTransactions() []transaction {
 	var list []transaction
 	head := uint64(it.chain.Head.Number)
@@ -65,10 +75,13 @@ func (it *depositIteration) stuckTransactions() []transaction {
 		last := d.GetAttempts()[len(d.GetAttempts())-1]
 		isNonceUsed := last.GetNonce() < it.chain.latest
 		isRecent := head < last.GetHeadBlock()+it.cfg.ReplaceAfter
-		if !it.isOwnTransaction(d) || isNonceUsed || isRecent {
+		if !it.isOwnTransaction(d) || isNonceUsed {
 			continue
 		}
-		if last.GetNonce() == it.chain.latest || new(big.Int).SetUint64(last.GetFeeCapWei()).Cmp(floor) < 0 {
+		isNext := last.GetNonce() == it.chain.latest
+		isCheap := new(big.Int).SetUint64(last.GetFeeCapWei()).Cmp(floor) < 0
+		isOverdue := !isRecent && (isNext || isCheap)
+		if isOverdue || isOverpriced(last, gasLimitOf(d)) {
 			list = append(list, d)
 		}
 	}
@@ -78,32 +91,59 @@ func (it *depositIteration) stuckTransactions() []transaction {
 	return list
 }
 
-// replacementFees returns the fees for a replacement transaction: the current fees, raised to the
-// minimum that execution clients require of a replacement. It returns a reason to wait if the fee
-// limit or the number of attempts forbids a replacement.
+// replacementFees returns the fees for a replacement transaction. It returns a reason to wait if
+// the fee limit or the number of attempts forbids a replacement.
 func (it *depositIteration) replacementFees(d transaction) (fees, *waiting.Reason) {
 	last := d.GetAttempts()[len(d.GetAttempts())-1]
-	requiredCap := replacementFee(last.GetFeeCapWei())
-	requiredTip := replacementFee(last.GetTipWei())
-	limit := new(big.Int).SetUint64(it.cfg.MaxFeeWei)
-	tip := maxBig(requiredTip, it.chain.tip)
-	capWei := new(big.Int).Lsh(it.chain.Head.BaseFee.ToInt(), 1)
-	capWei = minBig(maxBig(capWei.Add(capWei, tip), requiredCap), limit)
-	tip = minBig(tip, capWei)
+	limit := it.cfg.feeLimit(gasLimitOf(d))
+	if isOverpriced(last, gasLimitOf(d)) {
+		return it.loweredFees(d, limit)
+	}
 	if len(d.GetAttempts()) >= fsm.MaxAttempts {
 		return fees{}, waiting.For(waiting.FeeCapReached,
 			"%s (nonce %d) was replaced %d times, which is the maximum: "+
 				"check that the execution client has peers and forwards transactions",
-			describeTransaction(d), last.GetNonce(), fsm.MaxAttempts-1)
+			describeTransaction(d), last.GetNonce(), len(d.GetAttempts())-1)
 	}
-	if capWei.Cmp(requiredCap) < 0 || tip.Cmp(requiredTip) < 0 {
+	f := feesAbove(last, it.chain, limit)
+	if f.capWei.Cmp(replacementFee(last.GetFeeCapWei())) < 0 || f.tipWei.Cmp(replacementFee(last.GetTipWei())) < 0 {
 		return fees{}, waiting.For(waiting.FeeCapReached, "%s (nonce %d) has been pending since block %d with a "+
-			"fee of %s gwei per gas, and a replacement would exceed --max-fee-gwei %s: wait for lower fees "+
-			"or raise the limit",
+			"fee of %s gwei per gas, and a replacement would exceed %s",
 			describeTransaction(d), last.GetNonce(), d.GetAttempts()[0].GetHeadBlock(),
-			format.Gwei(new(big.Int).SetUint64(last.GetFeeCapWei())), format.Gwei(limit))
+			format.Gwei(new(big.Int).SetUint64(last.GetFeeCapWei())), limit.advice)
 	}
-	return fees{capWei: capWei, tipWei: tip}, nil
+	return f, nil
+}
+
+// loweredFees returns the fees that replace an overpriced attempt. They outbid the newest attempt
+// that is not overpriced, because execution clients may still have that one.
+func (it *depositIteration) loweredFees(d transaction, limit feeLimit) (fees, *waiting.Reason) {
+	if !it.view.MayLowerFeeCaps() {
+		return fees{}, waiting.For(waiting.SendRefused, "%s (nonce %d) offers more than 1 ETH for its gas, which "+
+			"go-ethereum and Besu refuse: upgrade all members, and it is signed again with a lower fee cap",
+			describeTransaction(d), d.GetAttempts()[0].GetNonce())
+	}
+	// While no lower cap can be included, the overpriced attempt is the better one: some clients
+	// accept it.
+	if _, w := feesNow(it.chain, limit); w != nil {
+		return fees{}, w
+	}
+	var accepted *fsmpb.Attempt
+	for _, a := range d.GetAttempts() {
+		if !isOverpriced(a, gasLimitOf(d)) {
+			accepted = a
+		}
+	}
+	return feesAbove(accepted, it.chain, limit), nil
+}
+
+// feesAbove returns the current fees, raised to what execution clients require of a replacement for
+// the earlier attempt, and then cut to the limit. earlier may be nil.
+func feesAbove(earlier *fsmpb.Attempt, onChain chainView, limit feeLimit) fees {
+	onChain.tip = maxBig(onChain.tip, replacementFee(earlier.GetTipWei()))
+	f := feesOf(onChain, limit)
+	capWei := minBig(maxBig(f.capWei, replacementFee(earlier.GetFeeCapWei())), limit.wei)
+	return fees{capWei: capWei, tipWei: minBig(f.tipWei, capWei)}
 }
 
 // replacementFee returns the fee raised by 12.5%, rounded up. Execution clients accept a
@@ -134,7 +174,7 @@ func (it *depositIteration) replaceOne(ctx context.Context, d transaction, f fee
 		return fmt.Errorf("log a replacement transaction of %s: %w", describeTransaction(d), err)
 	}
 	failpoint.Reach(PointReplacementLogged)
-	it.log.Info("transaction replaced with higher fees", "of", describeTransaction(d), "nonce", tx.Nonce(),
+	it.log.Info("transaction replaced", "of", describeTransaction(d), "nonce", tx.Nonce(),
 		"fee_cap_gwei", format.Gwei(f.capWei), "tip_gwei", format.Gwei(f.tipWei), "attempts", len(d.GetAttempts())+1)
 	return nil
 }

@@ -55,7 +55,7 @@ func (it *depositIteration) sign(ctx context.Context) error {
 	if err != nil || len(keys) == 0 {
 		return err
 	}
-	fees, w := feesNow(it.chain, it.cfg.MaxFeeWei)
+	fees, w := feesNow(it.chain, it.cfg.feeLimit(gasLimit))
 	if w != nil {
 		return w
 	}

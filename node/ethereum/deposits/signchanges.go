@@ -132,7 +132,7 @@ func (it *depositIteration) attemptChange(ctx context.Context, s *fsmpb.StakeCha
 	if err := it.checkChange(view, s); err != nil {
 		return nil, err
 	}
-	fees, w := feesNow(it.chain, it.cfg.MaxFeeWei)
+	fees, w := feesNow(it.chain, it.cfg.feeLimit(stake.GasLimit))
 	if w != nil {
 		return nil, w
 	}
