@@ -44,7 +44,8 @@ func (w depositTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 		return Result{Refusal: refusal}
 	}
 	if w.follows(exitsAreLimited) && EndsValidator(op) {
-		if refusal := w.keys().countExits([][]byte{op.GetPubkey()}, c.GetMaxExitsPerDay()); refusal != nil {
+		limit := DailyExitLimit{Most: c.GetMaxExitsPerDay()}
+		if refusal := w.keys().countExits([][]byte{op.GetPubkey()}, limit); refusal != nil {
 			return Result{Refusal: refusal}
 		}
 	}
@@ -106,7 +107,7 @@ func (w depositTxn) signStakeChange(c *fsmpb.SignStakeChange) Result {
 	case fsmpb.StakeChange_STATE_PLANNED:
 		refusal = w.takeNonce(s, a)
 	case fsmpb.StakeChange_STATE_PENDING:
-		refusal = cmp.Or(refuseRehearsal(w.meta), checkReplacement(s.GetOperation().GetPubkey(), s.GetAttempts(), a))
+		refusal = cmp.Or(refuseRehearsal(w.meta), w.checkReplacement(s.GetOperation().GetPubkey(), s.GetAttempts(), a))
 	default:
 		refusal = refuseStakeChangeOutdated(truncate(c.GetId()), s.GetState())
 	}

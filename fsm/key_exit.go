@@ -21,30 +21,79 @@ const ExitAction = auditaction.KeyExitName
 // ExitLimit means that a pool has reached its daily limit of exits.
 const ExitLimit = Code(signerreason.ExitLimit)
 
-const tableCountedExits = "counted_exits"
+// DailyExitLimit says how many validators of each pool may exit within 24 hours.
+type DailyExitLimit struct {
+	// Most is the number of validators. 0 means no limit.
+	Most uint32
+	// ExemptsAdmins means that the exits of admins are neither limited nor counted.
+	ExemptsAdmins bool
+}
+
+// ExitLimitFor returns the part of a limit that applies to a caller. Below [DefaultsLevel] the
+// state does not tell the exits of admins from the others, so they all count against a caller that
+// is no admin.
+func (v *View) ExitLimitFor(limit DailyExitLimit, caller *fsmpb.Caller) DailyExitLimit {
+	if limit.ExemptsAdmins && caller.GetRole() == "admin" {
+		return DailyExitLimit{}
+	}
+	return v.enforceable(limit)
+}
+
+func (v *View) enforceable(limit DailyExitLimit) DailyExitLimit {
+	limit.ExemptsAdmins = limit.ExemptsAdmins && exitsOfAdminsCountApart.holdsIn(v.Meta())
+	return limit
+}
+
+const (
+	tableCountedExits = "counted_exits"
+	// indexByNonAdmins has the exits that count toward a limit that exempts admins, by pool.
+	indexByNonAdmins = "by_non_admins"
+)
 
 func countedExitTable() *memdb.TableSchema {
 	byEnd := func(e *fsmpb.CountedExit) []byte { return append(orderKey(e.GetUntilMs()), e.GetPubkey()...) }
 	byPool := func(e *fsmpb.CountedExit) []byte { return append(poolKey(e.GetPool()), byEnd(e)...) }
 	return newTable(tableCountedExits, (*fsmpb.CountedExit).GetPubkey,
-		partialIndex(indexOrder, nil, byEnd), partialIndex(indexOfPool, nil, byPool))
+		partialIndex(indexOrder, nil, byEnd), partialIndex(indexOfPool, nil, byPool),
+		partialIndex(indexByNonAdmins, (*fsmpb.CountedExit).GetByNonAdmin, byPool))
 }
 
-// ExitsToday returns how many validators count toward the pool's daily limit of exits.
-func (v *View) ExitsToday(pool uint32) int { return exitsToday(v.txn, pool) }
+// ExitsToday returns for how many validators of a pool any caller had an exit within 24 hours.
+func (v *View) ExitsToday(pool uint32) int { return exitsToday(v.txn, pool, DailyExitLimit{}) }
 
-func exitsToday(txn *memdb.Txn, pool uint32) int {
+// ExitsToward returns how many validators of a pool count toward a limit.
+func (v *View) ExitsToward(limit DailyExitLimit, pool uint32) int {
+	return exitsToday(v.txn, pool, v.enforceable(limit))
+}
+
+func exitsToday(txn *memdb.Txn, pool uint32, limit DailyExitLimit) int {
+	if limit.ExemptsAdmins {
+		return countWithPrefix(txn, tableCountedExits, indexByNonAdmins, poolKey(pool))
+	}
 	return countWithPrefix(txn, tableCountedExits, indexOfPool, poolKey(pool))
 }
 
+// IsExitAllowed reports whether a key has an exit already, so that another one passes the limit
+// without being counted. An exit that an admin had only signed is not enough for other callers:
+// protocols have all their exits signed in advance, and that must not lift the limit.
+func (v *View) IsExitAllowed(limit DailyExitLimit, pubkey []byte) bool {
+	counted := rowByID[*fsmpb.CountedExit](v.txn, tableCountedExits, pubkey)
+	if limit.ExemptsAdmins {
+		return counted.GetByNonAdmin() || v.SubmittedExit(pubkey) != nil
+	}
+	return counted != nil
+}
+
 // ExitCommands returns the commands that must be applied before exits are signed. Normally that is
-// one AllowExits command, which enforces the daily limit of exits and writes the audit records.
+// one AllowExits command, which enforces the limit and writes the audit records. The limit comes
+// from [View.ExitLimitFor].
 //
 // If the feature level is too low for AllowExits, the commands only write audit records. But if a
 // daily limit is set, the result is AllowExits even then, so that the exits are refused instead of
 // bypassing the limit.
-func (v *View) ExitCommands(c *fsmpb.AllowExits) []*fsmpb.Command {
-	if exitsAreLimited.holdsIn(v.Meta()) || c.GetMaxPerDay() > 0 {
+func (v *View) ExitCommands(exits []*fsmpb.AllowExits_Exit, limit DailyExitLimit) []*fsmpb.Command {
+	c := &fsmpb.AllowExits{Exits: exits, MaxPerDay: limit.Most, WithoutAdmins: limit.ExemptsAdmins}
+	if exitsAreLimited.holdsIn(v.Meta()) || limit.Most > 0 {
 		return []*fsmpb.Command{fsmpb.NewCommand(c)}
 	}
 	return recordsOfExits(c)
@@ -61,7 +110,8 @@ func (w keyTxn) allowExits(c *fsmpb.AllowExits) Result {
 			return Result{Refusal: refuseKeyErased(hexName(pubkey))}
 		}
 	}
-	if refusal := w.countExits(exitingKeys(c), c.GetMaxPerDay()); refusal != nil {
+	limit := DailyExitLimit{Most: c.GetMaxPerDay(), ExemptsAdmins: c.GetWithoutAdmins()}
+	if refusal := w.countExits(exitingKeys(c), limit); refusal != nil {
 		return Result{Refusal: refusal}
 	}
 	for _, exit := range c.GetExits() {
@@ -95,7 +145,8 @@ func EndsValidator(op *fsmpb.StakeOperation) bool {
 
 // countExits adds the validators to the daily count of their pools, unless they are already
 // counted. If that would exceed the limit of any pool, it refuses and writes nothing.
-func (w keyTxn) countExits(pubkeys [][]byte, maxPerDay uint32) *Refusal {
+func (w keyTxn) countExits(pubkeys [][]byte, limit DailyExitLimit) *Refusal {
+	view := w.view()
 	var uncounted []*fsmpb.Key
 	seen := make(map[string]bool)
 	added := make(map[uint32]int)
@@ -104,7 +155,7 @@ func (w keyTxn) countExits(pubkeys [][]byte, maxPerDay uint32) *Refusal {
 		if k == nil {
 			return refuseKeyUnknown(hexName(pubkey))
 		}
-		if seen[string(pubkey)] || rowByID[*fsmpb.CountedExit](w.txn, tableCountedExits, pubkey) != nil {
+		if seen[string(pubkey)] || view.IsExitAllowed(limit, pubkey) {
 			continue
 		}
 		seen[string(pubkey)] = true
@@ -115,17 +166,22 @@ func (w keyTxn) countExits(pubkeys [][]byte, maxPerDay uint32) *Refusal {
 	// the same order.
 	for _, k := range uncounted {
 		pool := PoolID(k)
-		if maxPerDay == 0 || added[pool] == 0 {
+		if limit.Most == 0 || added[pool] == 0 {
 			continue
 		}
-		if counted := exitsToday(w.txn, pool); counted+added[pool] > int(maxPerDay) {
-			return refuseExitLimit(w.view().PoolName(pool), counted, added[pool], maxPerDay)
+		if counted := exitsToday(w.txn, pool, limit); counted+added[pool] > int(limit.Most) {
+			if limit.ExemptsAdmins {
+				return refuseExitLimitOfOthers(view.PoolName(pool), counted, added[pool], limit.Most)
+			}
+			return refuseExitLimit(view.PoolName(pool), counted, added[pool], limit.Most)
 		}
 		delete(added, pool)
 	}
 	until := w.meta.GetClusterTimeMs() + DayMS
 	for _, k := range uncounted {
-		mustInsert(w.txn, tableCountedExits, &fsmpb.CountedExit{Pubkey: k.GetPubkey(), Pool: PoolID(k), UntilMs: until})
+		mustInsert(w.txn, tableCountedExits, &fsmpb.CountedExit{
+			Pubkey: k.GetPubkey(), Pool: PoolID(k), UntilMs: until, ByNonAdmin: limit.ExemptsAdmins,
+		})
 	}
 	return nil
 }
@@ -153,6 +209,7 @@ func (w keyTxn) keepCountedExits(old *entryTxn) {
 		remaining := exit.GetUntilMs() - old.meta.GetClusterTimeMs()
 		mustInsert(w.txn, tableCountedExits, &fsmpb.CountedExit{
 			Pubkey: exit.GetPubkey(), Pool: pool, UntilMs: w.meta.GetClusterTimeMs() + remaining,
+			ByNonAdmin: exit.GetByNonAdmin(),
 		})
 	}
 }

@@ -55,11 +55,48 @@ func TestExitsAreLimitedForEachPool(t *testing.T) {
 func TestExitLimitNeedsItsFeatureLevel(t *testing.T) {
 	t.Parallel()
 	r := newReplicaAt(t, PoolLevel)
-	keys := r.addFreeKeys(2)
-	unlimited := r.View().ExitCommands(exitsOf(0, keys...))
+	exits := exitsOf(0, r.addFreeKeys(2)...).GetExits()
+	unlimited := r.View().ExitCommands(exits, DailyExitLimit{})
 	require.Len(t, unlimited, 2)
 	require.NoError(t, r.View().Accepts(unlimited[0]))
-	require.ErrorIs(t, r.View().Accepts(r.View().ExitCommands(exitsOf(5, keys...))[0]), Refused(FeatureRefused))
+	limited := r.View().ExitCommands(exits, DailyExitLimit{Most: 5})
+	require.ErrorIs(t, r.View().Accepts(limited[0]), Refused(FeatureRefused))
+}
+
+// exitsBy returns the command for a role's exits under a limit of two that exempts admins.
+func (r *replica) exitsBy(role string, keys ...[]byte) *fsmpb.AllowExits {
+	limit := r.View().ExitLimitFor(DailyExitLimit{Most: 2, ExemptsAdmins: true}, &fsmpb.Caller{Role: role})
+	return r.View().ExitCommands(exitsOf(0, keys...).GetExits(), limit)[0].GetAllowExits()
+}
+
+func TestLimitThatExemptsAdminsCountsOnlyOtherCallers(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	keys := r.addFreeKeys(6)
+	backup := snapshot(t, r.View())
+	r.ok(r.exitsBy("admin", keys[:4]...))
+	r.ok(submissionOf(keys[3], 5))
+	r.refused(ExitLimit, r.exitsBy("operator", keys[:3]...)) // An admin has only signed these.
+	r.ok(r.exitsBy("operator", keys[0], keys[4]))
+	r.ok(r.exitsBy("operator", keys[0], keys[3], keys[4])) // Two repeats, and a submitted exit.
+	r.ok(r.exitsBy("admin", keys...))
+	r.refused(ExitLimit, r.exitsBy("operator", keys[5]))
+	r.refused(ExitLimit, r.exitsBy("", keys[5]))
+	require.Equal(t, len(keys), r.View().ExitsToday(0))
+
+	require.Nil(t, r.restoreBackup("r", backup, MaxStagePart).Refusal)
+	require.Equal(t, 2, r.View().ExitsToward(DailyExitLimit{ExemptsAdmins: true}, 0))
+}
+
+func TestExitsOfAdminsCountAgainstOthersBelowTheirFeatureLevel(t *testing.T) {
+	t.Parallel()
+	r := newReplicaAt(t, NetworkChangeLevel)
+	keys := r.addFreeKeys(5)
+	r.ok(r.exitsBy("operator", keys[0]))
+	r.ok(r.exitsBy("admin", keys[1:4]...))
+	r.refused(ExitLimit, r.exitsBy("operator", keys[4]))
+	r.ok(&fsmpb.RaiseFeatureLevel{Level: DefaultsLevel})
+	r.ok(r.exitsBy("operator", keys[4]))
 }
 
 func submissionOf(key []byte, epoch uint64) *fsmpb.AllowExits {

@@ -5,6 +5,7 @@ var (
 	refuseCredentialsDiffer   = reason3(WrongState, "credentials-differ", "key recorded asked", "")
 	refuseDepositTermsDiffer  = reason1(Invalid, "deposit-terms-differ", "key", "")
 	refuseExitLimit           = reason4(ExitLimit, "exit-limit", "pool counted asked most", "")
+	refuseExitLimitOfOthers   = reason4(ExitLimit, "exit-limit-of-others", "pool counted asked most", "")
 	refuseExitsInvalid        = reason2(Invalid, "exits-invalid", "exits most", "")
 	refuseFormerPoolDeleted   = reason2(NotFound, "former-pool-deleted", "key pool", "")
 	refuseImportedPaysOther   = reason3(WrongState, "imported-pays-other", "key credentials pool", "")

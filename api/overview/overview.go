@@ -45,8 +45,8 @@ type Config struct {
 	// LearnBackup is called for each member's report, with the newest scheduled backup in that
 	// report.
 	LearnBackup func(wire.ScheduledBackup)
-	// MaxExitsPerDay is the daily limit of exits for each pool. 0 means no limit.
-	MaxExitsPerDay uint32
+	// ExitLimit is the daily limit of exits for each pool.
+	ExitLimit fsm.DailyExitLimit
 	// BLSDeposits is set if the cluster pays for validators with BLS withdrawal credentials.
 	BLSDeposits bool
 	// Genesis is the start of the beacon chain, and Epoch is the length of an epoch.

@@ -44,7 +44,7 @@ func New(cfg Config, server httpserver.Config) (*Service, error) {
 		cfg: cfg,
 		settings: facts.Settings{
 			Network: cfg.Network, Genesis: cfg.Genesis, GloasAt: cfg.Gloas, Epoch: cfg.Epoch, Slot: cfg.Slot,
-			WithoutClouds: cfg.WithoutClouds, MaxExitsPerDay: cfg.MaxExitsPerDay, BLSDeposits: cfg.BLSDeposits,
+			WithoutClouds: cfg.WithoutClouds, ExitLimit: cfg.ExitLimit, BLSDeposits: cfg.BLSDeposits,
 		},
 		sources: &facts.Sources{
 			Node: server.Node, Shares: server.Shares, Gate: cfg.Gate, Reports: cfg.Reports, SignIn: cfg.SignIn,

@@ -56,6 +56,7 @@ var attentionScenes = map[string]func(*testing.T){
 	"duties-twins":             TestTwinFaultNamesItsPodUntilRepaired,
 	"duties-wrong-votes":       TestWrongVotesNameThePoolIfNoPodIsKnown,
 	"exits-limit":              TestExitLimitCountsEveryKindOfExitOnce,
+	"exits-over-limit":         TestExitOverTheDefaultLimitIsCriticalUntilSolved,
 	"exits-overdue":            TestExitIsFollowedUntilTheChainShowsIt,
 	"exits-refused":            TestRefusedRequestOfTheEjectorNeedsAttention,
 	"keys":                     TestAttentionToKeys,

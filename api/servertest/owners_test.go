@@ -103,7 +103,7 @@ func TestExitLimitCountsEveryKindOfExitOnce(t *testing.T) {
 	b := &fakeBeacon{validator: activeValidator()}
 	h.change(func(c *api.Config) {
 		c.Validators.Beacon = b
-		c.Validators.MaxExitsPerDay = 2
+		c.Validators.ExitLimit = fsm.DailyExitLimit{Most: 2}
 	})
 	keys := h.assignKeys("web", "u1", 3).Keys
 	ways := func(key string) [][2]string {

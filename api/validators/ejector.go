@@ -109,14 +109,19 @@ type RefusedExit struct {
 	Key, Pool, Detail string
 	Count             int
 	First, Last       time.Time
+	// OverLimit marks the sum of all that the daily limit has refused in a pool. Count is then the
+	// number of validators, and Key is the one that was refused first.
+	OverLimit bool
 }
 
-// RefusedExits remembers the exit requests from Lido's validator ejector that this node has
-// refused. The zero value is ready to use.
+// RefusedExits remembers the requests from Lido's validator ejector that this node has refused, and
+// the exits of any caller that exceeded the daily limit. The zero value is ready to use.
 type RefusedExits struct {
 	mu     sync.Mutex
 	list   []*RefusedExit
 	logged time.Time
+	// overLimit has at most one entry for each key of the cluster.
+	overLimit map[validator.PublicKey]limitRefusal
 }
 
 // Recent returns the refusals that have not expired, and whose validators are not exiting yet.
@@ -127,7 +132,7 @@ func (r *RefusedExits) Recent(view *fsm.View, now time.Time) (recent []RefusedEx
 	for _, refused := range r.list {
 		recent = append(recent, *refused)
 	}
-	return recent
+	return append(recent, r.recentOverLimit(view, now)...)
 }
 
 func (r *RefusedExit) hasEnded(view *fsm.View, now time.Time) bool {

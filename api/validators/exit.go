@@ -151,22 +151,12 @@ func (x plannedExit) signed() wire.SignedExit {
 // exits in the Raft log, so that no exit is signed without an audit record or beyond the daily
 // limit. The record also lets the next leader submit an exit if this leader fails to do so.
 func (s *Service) recordAndSignExits(c *httpserver.Call, chain *Chain, exits []plannedExit) error {
-	view := c.Node().View()
-	allow := &fsmpb.AllowExits{MaxPerDay: s.cfg.MaxExitsPerDay}
 	exiting := make([]*fsmpb.Key, len(exits))
 	for i, exit := range exits {
 		exiting[i] = exit.key
-		allowed := &fsmpb.AllowExits_Exit{Pubkey: exit.key.GetPubkey(), Detail: exit.detail()}
-		if exit.submit && view.TracksExits() {
-			allowed.Submit = true
-			allowed.Epoch = exit.epoch
-		}
-		allow.Exits = append(allow.Exits, allowed)
 	}
-	for _, cmd := range view.ExitCommands(allow) {
-		if _, err := c.Propose(cmd); err != nil {
-			return err
-		}
+	if err := s.recordExits(c, exits); err != nil {
+		return err
 	}
 	secrets, err := s.cfg.Sealer.Secrets(c.Context(), exiting)
 	if err != nil {
@@ -182,6 +172,28 @@ func (s *Service) recordAndSignExits(c *httpserver.Call, chain *Chain, exits []p
 		}
 		return nil
 	})
+}
+
+func (s *Service) recordExits(c *httpserver.Call, exits []plannedExit) error {
+	view := c.Node().View()
+	allowed := make([]*fsmpb.AllowExits_Exit, len(exits))
+	pubkeys := make([]validator.PublicKey, len(exits))
+	for i, exit := range exits {
+		pubkeys[i] = exit.pubkey()
+		allowed[i] = &fsmpb.AllowExits_Exit{Pubkey: exit.key.GetPubkey(), Detail: exit.detail()}
+		if exit.submit && view.TracksExits() {
+			allowed[i].Submit = true
+			allowed[i].Epoch = exit.epoch
+		}
+	}
+	limit := view.ExitLimitFor(s.cfg.ExitLimit, c.Caller.Proto())
+	for _, cmd := range view.ExitCommands(allowed, limit) {
+		if _, err := c.Propose(cmd); err != nil {
+			s.cfg.RefusedExits.NoteLimit(err, limit, pubkeys...)
+			return err
+		}
+	}
+	return nil
 }
 
 // submitExit sends a recorded exit to the beacon nodes. If no beacon node accepts it, that is only

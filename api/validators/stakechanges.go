@@ -10,6 +10,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
 var stakeChangeID = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
@@ -52,13 +53,15 @@ func (s *Service) changeStake(c *httpserver.Call, body wire.StakeOperation) (htt
 		Account:     planner.Account[:],
 		Credentials: v.Credentials[:],
 	}
+	limit := c.Node().View().ExitLimitFor(s.cfg.ExitLimit, c.Caller.Proto())
 	if fsm.EndsValidator(op) {
-		plan.MaxExitsPerDay = s.cfg.MaxExitsPerDay
+		plan.MaxExitsPerDay = limit.Most
 	}
 	if v.PendingGwei > 0 && c.Node().View().Meta().GetFeatureLevel() >= fsm.PoolLevel {
 		plan.Earlier = &fsmpb.PendingWithdrawals{Gwei: v.PendingGwei, LastEpoch: v.LastPendingEpoch}
 	}
 	if _, err := c.Propose(fsmpb.NewCommand(plan)); err != nil {
+		s.cfg.RefusedExits.NoteLimit(err, limit, validator.PublicKey(op.GetPubkey()))
 		return httpserver.Answer{}, err
 	}
 	return httpserver.OK(stakeChangeOf(c.Node().View().StakeChange(id))), nil

@@ -338,7 +338,7 @@ func (o *options) apiConfig(c *components, callers access.Config) api.Config {
 		OIDC:      c.oidc,
 		TokenHint: o.signIn.tokenHint,
 		Validators: validators.Config{
-			MaxExitsPerDay:    o.maxExitsPerDay,
+			ExitLimit:         o.exitLimit(),
 			RefusedExits:      &c.refusedExits,
 			PoolOnly:          o.deposits.disabled(),
 			MaxKeysPerPod:     o.callers.maxKeysPerPod,

@@ -102,8 +102,7 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 			"besides 0 and round numbers; can also be set after keysteward init")
 	f.StringVar(&o.withdrawalAddress, "withdrawal-address", "", "execution address for withdrawals (credentials 0x01)")
 	f.StringSliceVar(&o.allowedOwners, "allowed-withdrawal-addresses", nil,
-		"withdrawal addresses, besides --withdrawal-address, for which the cluster may pay deposits and top-ups "+
-			"(default: none, except that imported keys in the default pool can be topped up after a warning)")
+		"withdrawal addresses, besides --withdrawal-address, for which the cluster may pay deposits and top-ups")
 	f.BoolVar(&o.compounding, "compounding", false,
 		"create compounding validators (credentials 0x02; needs --withdrawal-address)")
 	f.BoolVar(&o.bls, "bls-withdrawal", false,
@@ -119,8 +118,9 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 		"maximum fee per gas in gwei; a stuck deposit transaction is replaced with higher fees up to this limit")
 	f.IntVar(&o.inFlight, "deposits-in-flight", deposits.DefaultInFlight,
 		"maximum number of deposits that are signed but not yet included in a block")
-	f.IntVar(&o.maxPerDay, "max-deposits-per-day", 0,
-		"maximum number of deposits signed within 24 hours of cluster time; further deposits wait (0: no limit)")
+	f.IntVar(&o.maxPerDay, flagMaxDeposits, 0,
+		"maximum number of deposits signed within 24 hours of cluster time; further deposits wait; an explicit 0 "+
+			"means no limit (default: 10 on mainnet, no limit elsewhere)")
 	f.IntVar(&o.spareKeys, "spare-keys", 0, "number of spare keys to keep ready beyond current requests")
 	f.StringVar(&o.onOff, flagDeposits, "on",
 		"whether the cluster makes new deposits: on or off; with off, it needs no funding account, and rejects "+
@@ -155,7 +155,7 @@ func (o *depositOptions) configWith(hasBeacon bool, open keystoreOpener) (deposi
 		InFlight:     o.inFlight,
 		UnusedBefore: o.seedUnusedBeforeStart,
 		MaxFeeWei:    o.maxFeeGwei * weiPerGwei,
-		MaxPerDay:    o.maxPerDay,
+		MaxPerDay:    o.depositLimit(),
 		Off:          o.disabled(),
 		SpareKeys:    o.spareKeys,
 		StartIndexes: o.seedStartIndexes(),

@@ -33,7 +33,7 @@ type options struct {
 	beaconAPI         urlList
 	beaconHeadersFile string
 	beaconNodes       *outside.Services // beaconNodes is set by openServices.
-	maxExitsPerDay    uint32
+	exits             exitOptions
 	signer            signerOptions
 	observability     observabilityOptions
 	auditFile         string
@@ -70,9 +70,7 @@ func (o *options) flagTopics() []flagTopic {
 					"repeat for failover and --confirm-attestations (needs --network)")
 			f.StringVar(&o.beaconHeadersFile, "beacon-api-headers-file", "",
 				"file with HTTP headers for --beacon-api"+headersHelp)
-			f.Uint32Var(&o.maxExitsPerDay, "max-exits-per-day", 0,
-				"maximum number of validators per pool whose exits are signed, submitted or requested within 24 "+
-					"hours of cluster time; further exits are refused (0: no limit)")
+			o.exits.bind(f)
 		}},
 		{"Remote signer", o.signer.bind},
 		{"Logical clouds", func(f *pflag.FlagSet) {
@@ -240,9 +238,6 @@ func (o *options) warnOfRiskyFlags(log *slog.Logger) {
 	if o.callers.tokenHashes == "" && o.tls.api.CA == "" {
 		log.Warn("only tokens stored in the cluster are accepted, and a new cluster has none: " +
 			"set --token-hashes or --tls-client-ca")
-	}
-	if len(o.callers.pods) > 0 && len(o.deposits.rpc) > 0 && !o.deposits.disabled() && o.deposits.maxPerDay == 0 {
-		log.Warn("no daily deposit limit for pods: set --max-deposits-per-day", "pods", o.callers.pods)
 	}
 }
 

@@ -106,7 +106,8 @@ func (o *options) openSigner(ctx context.Context, c *components, keys signer.Key
 	}
 	c.signer, err = signer.New(signer.Config{
 		Node: c.node, Link: c.link, Keys: keys, Chain: clock, Confirmer: c.confirmer, ForkVersions: forkVersions,
-		MaxExitsPerDay: o.maxExitsPerDay, Registry: c.metrics, Logger: c.log,
+		Exits:    signer.ExitConfig{Limit: o.exitLimit(), OnRefusal: c.refusedExits.NoteLimit},
+		Registry: c.metrics, Logger: c.log,
 	})
 	if err != nil {
 		return err

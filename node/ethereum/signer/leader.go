@@ -51,7 +51,7 @@ type leaderClient struct {
 	shares *shares.Shares
 	clock  *wallclock.Clock
 
-	maxExitsPerDay uint32
+	exits ExitConfig
 	// disputedAt is when a member last asked for signatures on another chain than this node's,
 	// while the state had no chain recorded yet.
 	disputedAt atomic.Pointer[time.Time]

@@ -12,6 +12,14 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
+// ExitConfig limits the exits that the signer signs.
+type ExitConfig struct {
+	Limit fsm.DailyExitLimit
+	// OnRefusal is told of each exit that the state machine refuses, with the limit that applied to
+	// its caller. It may be nil.
+	OnRefusal func(err error, limit fsm.DailyExitLimit, pubkeys ...validator.PublicKey)
+}
+
 // SignOperation signs an exit or a deposit. The caller must already be authorized. The leader
 // commits an audit record before anything is signed. The errors are the same as for [Signer.Sign].
 func (s *Signer) SignOperation(
@@ -57,13 +65,17 @@ func (l *leaderClient) commitOperation(ctx context.Context, cmd *fsmpb.Command) 
 	if err := l.node.MissedRestore(); err != nil {
 		return got, err
 	}
-	allow, err := l.commandFor(cmd)
+	limit := l.node.View().ExitLimitFor(l.exits.Limit, cmd.GetCaller())
+	allow, err := l.commandFor(cmd, limit)
 	if err != nil {
 		return got, err
 	}
 	allow.Caller = cmd.GetCaller()
 	_, err = l.node.Propose(ctx, allow)
 	if refusal := finalRefusal(err); refusal != nil {
+		if exits := allow.GetAllowExits().GetExits(); len(exits) > 0 && l.exits.OnRefusal != nil {
+			l.exits.OnRefusal(refusal, limit, validator.PublicKey(exits[0].GetPubkey()))
+		}
 		got.refuse(0, refusal)
 		return got, nil
 	}
@@ -73,7 +85,7 @@ func (l *leaderClient) commitOperation(ctx context.Context, cmd *fsmpb.Command) 
 // commandFor converts a member's request for an exit or a deposit to the command that the leader
 // proposes. Members of every version request an exit by sending the exit's audit record. The leader
 // builds the command from that record, and adds the daily exit limit from its own configuration.
-func (l *leaderClient) commandFor(asked *fsmpb.Command) (*fsmpb.Command, error) {
+func (l *leaderClient) commandFor(asked *fsmpb.Command, limit fsm.DailyExitLimit) (*fsmpb.Command, error) {
 	if asked.GetApproveDeposit() != nil {
 		return &fsmpb.Command{Body: asked.GetBody()}, nil
 	}
@@ -83,5 +95,5 @@ func (l *leaderClient) commandFor(asked *fsmpb.Command) (*fsmpb.Command, error) 
 		return nil, errors.New("the command is not an exit or deposit")
 	}
 	exits := []*fsmpb.AllowExits_Exit{{Pubkey: pubkey[:], Detail: record.GetDetail()}}
-	return l.node.View().ExitCommands(&fsmpb.AllowExits{Exits: exits, MaxPerDay: l.maxExitsPerDay})[0], nil
+	return l.node.View().ExitCommands(exits, limit)[0], nil
 }

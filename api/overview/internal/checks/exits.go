@@ -9,6 +9,7 @@ import (
 	"github.com/keysteward/keysteward/api/overview/internal/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/scope"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/format"
@@ -24,7 +25,14 @@ var (
 	ExitLimit = &Kind{
 		Code: "exit-limit", Severity: warning, Area: wire.AreaKeys,
 		Alert: generalAlert, Runbook: "an-exit-was-refused",
-		When: "a pool has reached [`--max-exits-per-day`](../validators/validators.md#limit-exits)",
+		When: "a pool has reached its [daily limit of exits](../validators/validators.md#limit-exits)",
+	}
+	ExitOverLimit = &Kind{
+		Code: "exit-over-limit", Severity: critical, Area: wire.AreaKeys,
+		Alert: generalAlert, Runbook: "an-exit-was-refused",
+		When: "the [daily limit](../validators/validators.md#limit-exits) refused an exit, and the validator still " +
+			"has none; one item for each pool",
+		Notes: []string{"The item ends an hour after the last refusal, or when the member that refused restarts."},
 	}
 	ExitRefused = &Kind{
 		Code: "exit-refused", Severity: warning, Area: wire.AreaKeys,
@@ -80,28 +88,65 @@ func overdueExitItems(f *facts.Facts) (items []Item) {
 	return items
 }
 
-var exitLimits = Check{Kinds: []*Kind{ExitLimit}, Find: exitLimitItems}
+var exitLimits = Check{
+	Kinds: []*Kind{ExitLimit, ExitOverLimit},
+	Find:  func(f *facts.Facts) []Item { return append(exitLimitItems(f), overLimitItems(f)...) },
+}
 
 func exitLimitItems(f *facts.Facts) (items []Item) {
 	for _, pool := range slices.AppendSeq([]*fsmpb.Pool{nil}, f.View.Pools()) {
-		if limit := f.MaxExitsPerDay; limit > 0 && f.View.ExitsToday(pool.GetId()) >= int(limit) {
+		if limit := f.ExitLimit; limit.Most > 0 && f.View.ExitsToward(limit, pool.GetId()) >= int(limit.Most) {
 			items = append(items, exitLimitItem(f.View.PoolName(pool.GetId()), limit))
 		}
 	}
 	return items
 }
 
-func exitLimitItem(pool string, limit uint32) Item {
+func exitLimitItem(pool string, limit fsm.DailyExitLimit) Item {
+	refused := "Further ones are refused."
+	if limit.ExemptsAdmins {
+		refused = "Only admins get further ones."
+	}
 	return Item{
 		Kind:  ExitLimit,
 		Scope: scope.Pool(pool),
 		Title: "Pool " + pool + " has reached its daily limit of exits",
-		Text: fmt.Sprintf("Exits were signed or requested for %s within 24 hours. Further ones are refused.",
-			format.Plural(int(limit), "validator")),
+		Text: fmt.Sprintf("Exits were signed or requested for %s within 24 hours. %s",
+			format.Plural(int(limit.Most), "validator"), refused),
 		Action: "If you did not expect them, revoke the token that the audit log names. " +
 			"Otherwise wait, or raise --max-exits-per-day.",
 		Command: "keysteward audit list",
 	}
+}
+
+// overLimitItems returns one item for each pool, even if several leaders have refused its exits.
+func overLimitItems(f *facts.Facts) (items []Item) {
+	latest := make(map[string]facts.RefusedExit)
+	for _, report := range f.Reachable() {
+		for _, r := range report.RefusedExits {
+			if r.OverLimit && r.Last.After(latest[r.Pool].Last) {
+				latest[r.Pool] = r
+			}
+		}
+	}
+	remedy := "raise --max-exits-per-day on all servers."
+	if f.ExitLimit.ExemptsAdmins {
+		remedy = "let an admin exit the validators, or set --max-exits-per-day on all servers."
+	}
+	for pool, r := range latest {
+		items = append(items, Item{
+			Kind:  ExitOverLimit,
+			Scope: scope.Pool(pool),
+			Since: r.First,
+			Title: "The daily limit refuses exits of pool " + pool,
+			Text: fmt.Sprintf("The exits of %s were refused, first for key %s. A protocol can fine late exits.",
+				format.Plural(r.Count, "validator"), r.Key),
+			Action: "If you did not expect these requests, revoke the token that the audit log names. Otherwise " +
+				remedy,
+			Command: "keysteward audit list",
+		})
+	}
+	return items
 }
 
 var refusedExits = Check{Kinds: []*Kind{ExitRefused}, Find: refusedExitItems}
@@ -112,7 +157,7 @@ func refusedExitItems(f *facts.Facts) (items []Item) {
 	latest := make(map[[2]string]facts.RefusedExit)
 	for _, report := range f.Reachable() {
 		for _, r := range report.RefusedExits {
-			if key := [2]string{r.Pool, r.Key}; r.Last.After(latest[key].Last) {
+			if key := [2]string{r.Pool, r.Key}; !r.OverLimit && r.Last.After(latest[key].Last) {
 				latest[key] = r
 			}
 		}

@@ -24,8 +24,8 @@ type Settings struct {
 	// Epoch and Slot are their lengths.
 	Epoch, Slot   time.Duration
 	WithoutClouds bool
-	// MaxExitsPerDay is the daily limit of exits for each pool.
-	MaxExitsPerDay uint32
+	// ExitLimit is the daily limit of exits for each pool.
+	ExitLimit fsm.DailyExitLimit
 	// BLSDeposits is set if the cluster pays for validators with BLS withdrawal credentials.
 	BLSDeposits bool
 }

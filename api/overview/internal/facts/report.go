@@ -51,7 +51,7 @@ type Report struct {
 	Proposals signer.ProposalLog   `json:"proposals,omitzero"`
 	Outdated  []signer.OutdatedPod `json:"outdated,omitempty"`
 	Clients   []signer.ClientNote  `json:"clients,omitempty"`
-	// RefusedExits lists the refused requests to the webhook for Lido's validator ejector.
+	// RefusedExits lists what the ejector's webhook and the daily limit of exits have refused.
 	RefusedExits []RefusedExit `json:"refusedExits,omitempty"`
 	// BeaconProblems and BeaconUsable are reported only by the leader, because no other member
 	// checks its beacon nodes.
@@ -97,6 +97,9 @@ type RefusedExit struct {
 	Count  int       `json:"count"`
 	First  time.Time `json:"first"`
 	Last   time.Time `json:"last"`
+	// OverLimit marks the sum of all that the daily limit has refused in a pool. Count is then the
+	// number of validators, and Key is the one that was refused first.
+	OverLimit bool `json:"overLimit,omitempty"`
 }
 
 // Conflict describes a pod that asks for a slashable signature, or for a signature with a key that

@@ -57,7 +57,7 @@ Steps:
 --print and --out sign the exits without submitting them. --print prints one JSON object per
 line, as the Beacon API accepts it. --out writes one file per exit for Lido's ejector, and
 keeps existing files. Signed and submitted exits both count toward the servers'
---max-exits-per-day.
+--max-exits-per-day. On mainnet, its default is 10 per pool for callers other than admins.
 
 For refusals, validators that --pool skips, and exits that are not valid yet, see "An exit
 was refused" in the runbook.
