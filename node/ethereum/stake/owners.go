@@ -73,6 +73,7 @@ func (p *Planner) Allows(c validator.Credentials) bool {
 func (p *Planner) checkOwner(v Validator, deposited *validator.Credentials, inPool bool) (warning string, err error) {
 	_, hasAddress := v.Credentials.Address()
 	_, hadAddress := cmp.Or(deposited, &validator.Credentials{}).Address()
+	isStrict := len(p.Allowed) > 0 || inPool
 	switch {
 	case p.Allows(v.Credentials):
 		return "", nil
@@ -80,16 +81,15 @@ func (p *Planner) checkOwner(v Validator, deposited *validator.Credentials, inPo
 		// Allow the top-up: the validator has BLS credentials, whose withdrawal key is derived from
 		// the cluster's own seed.
 		return "", nil
-	case len(p.Allowed) > 0, inPool:
+	case deposited == nil && p.Account == [20]byte{} && !isStrict:
+		// Without a funding account, the top-up can only come from the caller's own wallet.
+		return fmt.Sprintf("the top-up will belong to %s: make sure that it is yours", ownerText(v.Credentials)), nil
+	case deposited == nil, isStrict:
 		return "", impossible(
 			"validator %s belongs to %s, which is neither --withdrawal-address nor in --allowed-withdrawal-addresses",
 			v.PublicKey, ownerText(v.Credentials))
-	case deposited == nil:
-		return fmt.Sprintf(
-			"the top-up will belong to %s, which is not the servers' --withdrawal-address: "+
-				"make sure that this address is yours",
-			ownerText(v.Credentials)), nil
 	case hadAddress || v.Owner() == p.Account:
+		// The servers' flags named this address for the deposit, or it is the payer's own.
 		return "", nil
 	}
 	return "", impossible("validator %s belongs to %s, but this cluster deposited with BLS credentials: if you "+

@@ -24,9 +24,8 @@ type Planner struct {
 	// Withdrawal is the withdrawal address of new validators; zero with BLS credentials.
 	Withdrawal common.Address
 	// Allowed lists the withdrawal addresses, besides Withdrawal, whose validators the cluster may
-	// top up. An empty list relaxes the check for keys in the default pool that another party
-	// deposited for: an unknown address then causes a warning instead of a refusal. See
-	// [Planner.checkOwner].
+	// top up. While it is empty, a key of the default pool that the cluster paid for can also be
+	// topped up for the address of that deposit. See [Planner.checkOwner].
 	Allowed []common.Address
 	// RPC has the URLs of the execution clients.
 	RPC []string

@@ -118,7 +118,6 @@ func TestOwnersOfTopUps(t *testing.T) {
 	bls := validator.BLSCredentials(validator.PublicKey{1})
 	const (
 		made    = "made"
-		warned  = "warned"
 		refused = "refused"
 	)
 	for name, c := range map[string]struct {
@@ -127,9 +126,9 @@ func TestOwnersOfTopUps(t *testing.T) {
 		open, withLimit string
 	}{
 		"imported, ours":         {nil, of(ours), made, made},
-		"imported, listed":       {nil, of(listed), warned, made},
-		"imported, a stranger's": {nil, of(stranger), warned, refused},
-		"imported with BLS":      {nil, bls, warned, refused},
+		"imported, listed":       {nil, of(listed), refused, made},
+		"imported, a stranger's": {nil, of(stranger), refused, refused},
+		"imported with BLS":      {nil, bls, refused, refused},
 		"earlier address":        {new(of(stranger)), of(stranger), made, refused},
 		"own BLS":                {&bls, bls, made, made},
 		"own BLS, now listed":    {&bls, of(listed), refused, made},
@@ -140,13 +139,21 @@ func TestOwnersOfTopUps(t *testing.T) {
 			&c.withLimit: {Withdrawal: ours, Account: funding, Allowed: []common.Address{listed}},
 		} {
 			got := made
-			if warning, err := p.checkOwner(Validator{Credentials: c.now}, c.deposited, false); err != nil {
+			if _, err := p.checkOwner(Validator{Credentials: c.now}, c.deposited, false); err != nil {
 				got = refused
-			} else if warning != "" {
-				got = warned
-				require.Contains(t, warning, ownerText(c.now))
+				require.ErrorContains(t, err, ownerText(c.now))
 			}
 			require.Equal(t, *want, got, "%s, allowed: %v", name, p.Allowed)
 		}
 	}
+}
+
+func TestWalletCanTopUpAnImportedKeyWithoutAFundingAccount(t *testing.T) {
+	t.Parallel()
+	v := Validator{Credentials: validator.CompoundingCredentials([20]byte{3})}
+	p := &Planner{}
+	warning, err := p.checkOwner(v, nil, false)
+	require.NoError(t, err)
+	require.Contains(t, warning, ownerText(v.Credentials))
+	require.False(t, p.CanSend(&fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_TOP_UP}, v))
 }
