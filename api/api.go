@@ -91,7 +91,7 @@ func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
 	sessions := signin.New(cfg.OIDC, gate.Cookies())
 	cfg.Overview.SignIn = sessions
 	cfg.Overview.WithoutClouds = cfg.WithoutClouds
-	cfg.Overview.MaxExitsPerDay = cfg.Validators.MaxExitsPerDay
+	cfg.Overview.ExitLimit = cfg.Validators.ExitLimit
 	overview, err := overview.New(cfg.Overview, cfg.HTTP)
 	if err != nil {
 		return nil, nil, err

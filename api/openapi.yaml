@@ -4132,7 +4132,7 @@ components:
         with the remote signer, or the reverse), `leases-off`, `not-the-holder` (of a lease), `no-watermarks` (the
         servers do not know the chain), `other-chain` (of a slashing protection file),
         `no-beacon-node`, `beacon-unavailable` (503), `exit-rejected` (by the beacon node),
-        `exit-limit` (the pool has reached --max-exits-per-day), `no-keystores` (the pool forbids them).
+        `exit-limit` (the pool has reached its daily limit), `no-keystores` (the pool forbids them).
 
         Logical clouds: `exists`, `in-use` (another object needs it), `wrong-state`,
         `incomplete` (400), `too-many`, `stale-generation` (the cloud has changed: repeat),
@@ -4443,7 +4443,7 @@ components:
         keysLackingCopies: {type: integer, format: int64, description: "Keys of a shared pool that have duties and are in fewer working pods than `copies`. Only the leader knows."}
         keysInOneGroup: {type: integer, format: int64, description: "Keys of a shared pool that have duties and whose working pods are all in one group, if the pool has groups. Only the leader knows."}
         credentials: {$ref: "#/components/schemas/CredentialCounts"}
-        exitsToday: {type: integer, description: "Validators that count toward the servers' --max-exits-per-day."}
+        exitsToday: {type: integer, description: "Validators whose exit any caller had signed or requested within 24 hours."}
         backupSpec:
           allOf: [{$ref: "#/components/schemas/PoolSpec"}]
           x-go-type-skip-optional-pointer: false

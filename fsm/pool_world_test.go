@@ -331,6 +331,8 @@ func (o *owners) exit() {
 		Exits:     []*fsmpb.AllowExits_Exit{{Pubkey: o.key()}, {Pubkey: o.key(), Submit: true}},
 	}
 	before := o.view()
+	limit := before.enforceable(DailyExitLimit{ExemptsAdmins: rapid.Bool().Draw(o.t, "exemptsAdmins")})
+	c.WithoutAdmins = limit.ExemptsAdmins
 	o.try(c, func(any) {
 		if signedOnly := c.GetExits()[0].GetPubkey(); !bytes.Equal(signedOnly, c.GetExits()[1].GetPubkey()) {
 			require.Same(o.t, before.SubmittedExit(signedOnly), o.view().SubmittedExit(signedOnly),
@@ -338,7 +340,7 @@ func (o *owners) exit() {
 		}
 		for _, exit := range c.GetExits() {
 			pool := PoolID(before.Key(exit.GetPubkey()))
-			require.LessOrEqual(o.t, o.view().ExitsToday(pool), max(most, before.ExitsToday(pool)))
+			require.LessOrEqual(o.t, o.view().ExitsToward(limit, pool), max(most, before.ExitsToward(limit, pool)))
 		}
 	})
 }

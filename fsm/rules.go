@@ -223,3 +223,11 @@ const (
 	// (audit_group.go).
 	likeRecordsAreGrouped rule = NetworkChangeLevel
 )
+
+// These rules came with [DefaultsLevel].
+const (
+	// A replacement transaction can have a lower fee cap than the one before.
+	feeCapsCanFall rule = DefaultsLevel
+	// The daily limit of exits can count only those of callers other than admins.
+	exitsOfAdminsCountApart rule = DefaultsLevel
+)

@@ -154,7 +154,15 @@ var (
 	ExitLimit = declare(Kind{
 		code: "exit-limit", severity: "warning", area: "keys",
 		alert: "KeystewardNeedsAttention", runbook: "an-exit-was-refused",
-		when: "a pool has reached [`--max-exits-per-day`](../validators/validators.md#limit-exits)",
+		when: "a pool has reached its [daily limit of exits](../validators/validators.md#limit-exits)",
+	})
+	ExitOverLimit = declare(Kind{
+		code: "exit-over-limit", severity: "critical", area: "keys",
+		alert: "KeystewardNeedsAttention", runbook: "an-exit-was-refused",
+		when: "the [daily limit](../validators/validators.md#limit-exits) refused an exit, and the validator still has none; one item for each pool",
+		notes: []string{
+			"The item ends an hour after the last refusal, or when the member that refused restarts.",
+		},
 	})
 	ExitOverdue = declare(Kind{
 		code: "exit-overdue", severity: "warning", area: "keys",

@@ -92,11 +92,10 @@ type Config struct {
 	Chain *Chain
 	// Beacon looks validators up and submits voluntary exits. It is nil without a beacon node.
 	Beacon BeaconNode
-	// MaxExitsPerDay is how many validators of one pool can have their exit signed or requested
-	// within 24 hours. 0 means no limit.
-	MaxExitsPerDay uint32
-	// RefusedExits collects the exit requests from Lido's validator ejector that this node refuses.
-	// It can be nil.
+	// ExitLimit is how many validators of one pool can have their exit signed or requested within
+	// 24 hours.
+	ExitLimit fsm.DailyExitLimit
+	// RefusedExits collects the exits that this node refuses. It can be nil.
 	RefusedExits *RefusedExits
 	// KeyDuties returns a validator's duties as the chain recorded them. It is nil without a beacon
 	// node. If it is set, an operator's confirmation alone does not end a key's quarantine: the

@@ -4248,7 +4248,7 @@ type Pool struct {
 	// Credentials The keys of a pool that are paid for and not retired, by their `currentCredentials`. Only in the answer about one pool.
 	Credentials CredentialCounts `json:"credentials,omitempty,omitzero"`
 
-	// ExitsToday Validators that count toward the servers' --max-exits-per-day.
+	// ExitsToday Validators whose exit any caller had signed or requested within 24 hours.
 	ExitsToday int `json:"exitsToday,omitempty,omitzero"`
 
 	// Keys Keys by state.

@@ -2912,7 +2912,9 @@ type AllowExits struct {
 	Exits []*AllowExits_Exit     `protobuf:"bytes,1,rep,name=exits,proto3" json:"exits,omitempty"`
 	// The leader's limit on the validators of each pool that may exit within 24 hours. 0 means no
 	// limit.
-	MaxPerDay     uint32 `protobuf:"varint,2,opt,name=max_per_day,json=maxPerDay,proto3" json:"max_per_day,omitempty"`
+	MaxPerDay uint32 `protobuf:"varint,2,opt,name=max_per_day,json=maxPerDay,proto3" json:"max_per_day,omitempty"`
+	// If set, the caller is no admin, and max_per_day counts only the exits of such commands.
+	WithoutAdmins bool `protobuf:"varint,3,opt,name=without_admins,json=withoutAdmins,proto3" json:"without_admins,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2959,6 +2961,13 @@ func (x *AllowExits) GetMaxPerDay() uint32 {
 		return x.MaxPerDay
 	}
 	return 0
+}
+
+func (x *AllowExits) GetWithoutAdmins() bool {
+	if x != nil {
+		return x.WithoutAdmins
+	}
+	return false
 }
 
 // DropRejectedExit ends the submission of an exit that every beacon node has rejected. It changes
@@ -9432,7 +9441,9 @@ type CountedExit struct {
 	// The key's pool at the time of the exit.
 	Pool uint32 `protobuf:"varint,2,opt,name=pool,proto3" json:"pool,omitempty"`
 	// The cluster time at which the exit stops counting.
-	UntilMs       uint64 `protobuf:"varint,3,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`
+	UntilMs uint64 `protobuf:"varint,3,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`
+	// Whether the exit counts toward a limit that exempts admins (AllowExits.without_admins).
+	ByNonAdmin    bool `protobuf:"varint,4,opt,name=by_non_admin,json=byNonAdmin,proto3" json:"by_non_admin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9486,6 +9497,13 @@ func (x *CountedExit) GetUntilMs() uint64 {
 		return x.UntilMs
 	}
 	return 0
+}
+
+func (x *CountedExit) GetByNonAdmin() bool {
+	if x != nil {
+		return x.ByNonAdmin
+	}
+	return false
 }
 
 // SubmittedExit is a voluntary exit that the cluster sends until the chain shows it, from
@@ -18097,11 +18115,12 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"allowExits\x12T\n" +
 	"\x12drop_rejected_exit\x18\xe7\x01 \x01(\v2#.keysteward.fsm.v1.DropRejectedExitH\x00R\x10dropRejectedExit\x12V\n" +
 	"\x12allow_replacements\x18\xf0\x01 \x01(\v2$.keysteward.fsm.v1.AllowReplacementsH\x00R\x11allowReplacementsB\x06\n" +
-	"\x04body\"\xd8\x01\n" +
+	"\x04body\"\x85\x02\n" +
 	"\n" +
 	"AllowExits\x128\n" +
 	"\x05exits\x18\x01 \x03(\v2\".keysteward.fsm.v1.AllowExits.ExitR\x05exits\x12\x1e\n" +
-	"\vmax_per_day\x18\x02 \x01(\rR\tmaxPerDay\x1ap\n" +
+	"\vmax_per_day\x18\x02 \x01(\rR\tmaxPerDay\x12+\n" +
+	"\x0ewithout_admins\x18\x03 \x01(\bB\x04\x80\xb5\x18\x0eR\rwithoutAdmins\x1ap\n" +
 	"\x04Exit\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x16\n" +
 	"\x06detail\x18\x02 \x01(\tR\x06detail\x12\x1c\n" +
@@ -18647,11 +18666,13 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\bLastMove\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x14\n" +
 	"\x05fence\x18\x02 \x01(\x04R\x05fence\x12!\n" +
-	"\fformer_pools\x18\x03 \x03(\rR\vformerPools\"T\n" +
+	"\fformer_pools\x18\x03 \x03(\rR\vformerPools\"v\n" +
 	"\vCountedExit\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x12\n" +
 	"\x04pool\x18\x02 \x01(\rR\x04pool\x12\x19\n" +
-	"\buntil_ms\x18\x03 \x01(\x04R\auntilMs\"\x8a\x01\n" +
+	"\buntil_ms\x18\x03 \x01(\x04R\auntilMs\x12 \n" +
+	"\fby_non_admin\x18\x04 \x01(\bR\n" +
+	"byNonAdmin\"\x8a\x01\n" +
 	"\rSubmittedExit\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\"\n" +

@@ -299,6 +299,9 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	// Exits and keystores
 	"exit-limit": "pool {pool} has had {counted} exits in 24 hours, and {asked} more would exceed the servers' " +
 		"--max-exits-per-day of {most}: exit fewer keys, wait, or raise that limit",
+	"exit-limit-of-others": "callers other than admins have had {counted} exits in pool {pool} in 24 hours, and " +
+		"{asked} more would exceed the default limit of {most}: ask an admin, wait, or set the servers' " +
+		"--max-exits-per-day",
 	"exits-invalid": "{exits} exits: expected 1 to {most}",
 	"key-moved": "key {key} was moved to pool {pool} after the restored backup was made: stop and release the pod; " +
 		"its replacement gets another key",

@@ -181,8 +181,7 @@ deposits:
   # deposits: read docs/validators/deposits.md before you set it.
   startBlock: 0
   seedUnusedBeforeStartBlock: false
-  # Owners for whom pools can pay deposits and top-ups, besides withdrawalAddress. Empty: only
-  # top-ups of imported keys.
+  # Owners for whom pools can pay deposits and top-ups, besides withdrawalAddress.
   allowedWithdrawalAddresses: []
   # Key indexes from which to search for existing deposits, besides 0 and round numbers.
   seedStartIndexes: []

@@ -37,9 +37,8 @@ type Config struct {
 	Confirmer *beacon.Confirmer
 	// ForkVersions says which fork versions are superseded. If it is nil, every version is signed.
 	ForkVersions *beacon.ForkVersions
-	// MaxExitsPerDay limits how many validators of each pool may exit per day. It applies while
-	// this node is the leader. 0 means no limit.
-	MaxExitsPerDay uint32
+	// Exits applies while this node is the leader.
+	Exits ExitConfig
 	// Timeout limits the total wait for a decision, including leader changes. 0 means 2.5 seconds.
 	Timeout  time.Duration
 	Registry prometheus.Registerer
@@ -93,10 +92,10 @@ func New(cfg Config) (*Signer, error) {
 		confirmer:    cfg.Confirmer,
 		forkVersions: cfg.ForkVersions,
 		leader: &leaderClient{
-			node:           cfg.Node,
-			chain:          cfg.Chain,
-			http:           cfg.Link.Client(idleTimeout),
-			maxExitsPerDay: cfg.MaxExitsPerDay,
+			node:  cfg.Node,
+			chain: cfg.Chain,
+			http:  cfg.Link.Client(idleTimeout),
+			exits: cfg.Exits,
 		},
 		scheduler: newScheduler(),
 		timeout:   cfg.Timeout,
