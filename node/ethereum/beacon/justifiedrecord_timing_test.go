@@ -74,9 +74,6 @@ func TestRecorderAsksANodeThatIsFarBehindOnce(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*beacontest.Node){
 		"it stands still": func(*beacontest.Node) {},
-		"it fails": func(n *beacontest.Node) {
-			n.Intercept = beacontest.Refuse("/attestation_data", http.StatusGatewayTimeout)
-		},
 		"it catches up": func(n *beacontest.Node) {
 			n.After = func(beacontest.Request) { n.Extend(beacontest.Block{Slot: n.HeadSlot + 1}) }
 		},
@@ -92,4 +89,15 @@ func TestRecorderAsksANodeThatIsFarBehindOnce(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRecorderRarelyRepeatsAFailedRequestToANodeThatIsFarBehind(t *testing.T) {
+	t.Parallel()
+	timetest.Run(t, func(t *testing.T) {
+		r := newRecording(t)
+		votesWithHeadAt(60 * 32)(r.first)
+		r.first.Intercept = beacontest.Refuse("/attestation_data", http.StatusGatewayTimeout)
+		r.lead(t, upToDate(), 70)
+		require.Len(t, r.questions(), 7)
+	})
 }

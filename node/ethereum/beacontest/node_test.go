@@ -84,7 +84,7 @@ func TestEveryRouteIsChecked(t *testing.T) {
 		headState + "sync_committees?epoch=0":          {},
 		"/eth/v1/validator/duties/proposer/0":          {},
 		"/eth/v2/validator/duties/proposer/0":          {},
-		voteURI(2) + "&committee_index=0":              {},
+		voteURI(2):                                     {},
 		"/eth/v1/validator/liveness/0":                 {body: `["0"]`},
 		"/eth/v1/beacon/headers/head":                  {},
 		"/eth/v1/beacon/blinded_blocks/1":              {},

@@ -25,7 +25,7 @@ type rule func(*Node, Request) error
 
 // rules is keyed by the operations of beacon-api.yaml.
 var rules = map[string][]rule{
-	"produceAttestationData":       {notTooEarly, notWhileFarBehind, noIndexFromGloasOn, twiceInASlot},
+	"produceAttestationData":       {notTooEarly, notWhileFarBehind, indexFirst, twiceInASlot},
 	"getBlockHeader":               {twiceInASlot},
 	"getBlindedBlock":              {readOnce},
 	"getBlockV2":                   {blindedFirst, readOnce},
@@ -50,9 +50,11 @@ type history struct {
 	// inSlot counts the requests of the present slot by URI.
 	inSlot map[string]int
 	slot   uint64
-	// slotsWhileBehind has the slots whose votes were requested while the node was far behind.
+	// slotsWhileBehind has the slots whose votes were requested while the node was far behind, and
+	// whether it served them.
 	slotsWhileBehind map[uint64]bool
 	refusedBlinded   bool
+	refusedIndex     bool
 }
 
 func newHistory() history {
@@ -76,12 +78,17 @@ func (n *Node) checkRules(op operation, q Request) {
 // remember notes an answer for the rules. A client may repeat a request whose answer was faulty.
 func (n *Node) remember(op operation, q Request, a Answer) {
 	isSound := n.Intercept == nil && n.Spoil == nil && !n.Hangs && !n.OptimisticAnswers
+	isVote := op.OperationID == "produceAttestationData"
 	switch {
 	case a.Status != http.StatusOK:
 		n.history.refused[q.URI] = true
 		n.history.refusedBlinded = n.history.refusedBlinded || op.OperationID == "getBlindedBlock"
+		n.history.refusedIndex = n.history.refusedIndex || (isVote && a.Status == http.StatusBadRequest)
 	case isSound:
 		n.history.served[n.subjectOf(q)]++
+		if isVote && n.epochsBehind(q.number("slot")) > maxEpochsBehind {
+			n.history.slotsWhileBehind[q.number("slot")] = true
+		}
 	}
 }
 
@@ -100,27 +107,38 @@ func notTooEarly(n *Node, q Request) error {
 	return nil
 }
 
+func (n *Node) epochsBehind(slot uint64) uint64 {
+	return slot/n.SlotsPerEpoch - min(slot, n.head())/n.SlotsPerEpoch
+}
+
+// notWhileFarBehind allows one answer for each asker, and a few failed requests in each epoch.
 func notWhileFarBehind(n *Node, q Request) error {
 	slot := q.number("slot")
-	behind := slot/n.SlotsPerEpoch - min(slot, n.head())/n.SlotsPerEpoch
+	behind := n.epochsBehind(slot)
 	if behind <= maxEpochsBehind {
 		clear(n.history.slotsWhileBehind)
 		return nil
 	}
-	n.history.slotsWhileBehind[slot] = true
-	if count := len(n.history.slotsWhileBehind); count > maxAskers {
+	n.history.slotsWhileBehind[slot] = false
+	var served, inEpoch int
+	for asked, wasServed := range n.history.slotsWhileBehind {
+		if wasServed {
+			served++
+		}
+		if asked+n.SlotsPerEpoch > slot {
+			inEpoch++
+		}
+	}
+	if served >= maxAskers || inEpoch > 2*maxAskers {
 		return fmt.Errorf("the node is %d epochs behind, and was asked in %d slots; "+
-			"Lighthouse would process all those epochs each time", behind, count)
+			"Lighthouse would process all those epochs each time", behind, len(n.history.slotsWhileBehind))
 	}
 	return nil
 }
 
-func noIndexFromGloasOn(n *Node, q Request) error {
-	slot := q.number("slot")
-	_, hasIndex := q.parameters["committee_index"]
-	triedWithout := n.history.refused[fmt.Sprint(q.Path, "?slot=", slot)]
-	if hasIndex && n.runsGloas(slot) && !triedWithout {
-		return errors.New("from Gloas on, the request has no committee_index")
+func indexFirst(n *Node, q Request) error {
+	if _, hasIndex := q.parameters["committee_index"]; !hasIndex && !n.history.refusedIndex {
+		return errors.New("it has no committee_index, which Lighthouse, Nimbus and Grandine demand in every fork")
 	}
 	return nil
 }

@@ -52,13 +52,16 @@ func (n *ruledNode) get(uris ...string) (last Answer) {
 
 func (n *ruledNode) repeat(count int, uri string) { n.get(slices.Repeat([]string{uri}, count)...) }
 
-// voteAt asks in the form from before Gloas.
 func (n *ruledNode) voteAt(slot uint64, within time.Duration) Answer {
 	n.goTo(slot, within)
-	return n.get(voteURI(slot) + "&committee_index=0")
+	return n.get(voteURI(slot))
 }
 
-func voteURI(slot uint64) string { return fmt.Sprint("/eth/v1/validator/attestation_data?slot=", slot) }
+func voteURI(slot uint64) string { return voteURIWithoutIndex(slot) + "&committee_index=0" }
+
+func voteURIWithoutIndex(slot uint64) string {
+	return fmt.Sprint("/eth/v1/validator/attestation_data?slot=", slot)
+}
 
 func TestHarmfulRequestFailsTheTest(t *testing.T) {
 	t.Parallel()
@@ -112,9 +115,17 @@ func TestHarmfulRequestFailsTheTest(t *testing.T) {
 			func(n *ruledNode) { askInSlots(n, 104*32, 1) },
 			"4 epochs behind",
 		},
-		"committee index after Gloas": {
-			func(n *ruledNode) { n.voteAt(3231, due) },
+		"failing votes of a node that is far behind": {
+			func(n *ruledNode) {
+				n.Intercept = Refuse("attestation_data", http.StatusInternalServerError)
+				askInSlots(n, 104*32, 2*maxAskers)
+			},
+			func(n *ruledNode) { askInSlots(n, 104*32+2*maxAskers, 1) },
+			"4 epochs behind",
+		},
+		"no committee index after Gloas": {
 			func(n *ruledNode) { n.voteAt(3232, due) },
+			func(n *ruledNode) { n.get(voteURIWithoutIndex(3232)) },
 			"no committee_index",
 		},
 		"a vote for each pod": {
@@ -233,9 +244,10 @@ func TestFirstVoteOfASlotIsKept(t *testing.T) {
 func TestVoteIsRefusedForAnotherSlotOrWithoutItsIndex(t *testing.T) {
 	t.Parallel()
 	withRuledNode(t, func(n *ruledNode) {
-		require.Equal(n.t, http.StatusBadRequest, n.get(voteURI(3200)).Status)
 		require.Equal(n.t, http.StatusOK, n.voteAt(3200, slotTime-1).Status)
 		require.Equal(n.t, http.StatusBadRequest, n.voteAt(3200, slotTime).Status)
+		n.goTo(3201, slotTime-1)
+		require.Equal(n.t, http.StatusBadRequest, n.get(voteURIWithoutIndex(3201)).Status)
 		require.Empty(n.t, n.failed.texts)
 	})
 }

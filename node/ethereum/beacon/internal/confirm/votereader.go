@@ -25,9 +25,10 @@ const (
 //  1. It asks only once the node has the slot's block, or the slot's attestations are due. Prysm
 //     gives its first answer of a slot to all its clients, so after an earlier request they would
 //     vote for an old head, and in an epoch's first slot for a wrong target.
-//  2. It asks a node that is more than two epochs behind once, because Lighthouse processes every
-//     epoch since its head anew for each request. It asks again only after the node's head has
-//     reached the slot of that request, or has moved and then stood still for an epoch.
+//  2. It takes one answer from a node that is more than two epochs behind, because Lighthouse
+//     processes every epoch since its head anew for each request. It asks again only after the
+//     node's head has reached the slot of that request, or has moved and then stood still for an
+//     epoch. A failed request is repeated after one slot, and the wait doubles up to an epoch.
 //
 // A request names its slot, so it is harmless if it is delayed into the next one. A VoteReader is
 // not safe for concurrent use.
@@ -38,6 +39,8 @@ type VoteReader struct {
 	behind voteAnswer
 	// head is the slot of the node's head, as it has been since the slot headSince.
 	head, headSince uint64
+	// omitsIndex is set if the node has refused committee_index, and has answered without it.
+	omitsIndex bool
 }
 
 // voteAnswer is the result of a request for a slot, and the slot of the node's head at that time.
@@ -45,6 +48,8 @@ type voteAnswer struct {
 	slot, head uint64
 	vote       *Vote
 	err        error
+	// retryAfter is the number of slots after which a failed request is repeated.
+	retryAfter uint64
 }
 
 // VoteQuery asks what a beacon node would vote for in a slot.
@@ -80,11 +85,19 @@ func (r *VoteReader) Read(ctx context.Context, q VoteQuery) (*Vote, error) {
 		r.headSince = q.Slot
 	}
 	hasSettledElsewhere := head != r.behind.head && q.Slot >= r.headSince+r.clock.PerEpoch
-	if head >= r.behind.slot || hasSettledElsewhere {
-		vote, err := r.ask(ctx, q)
-		r.behind = voteAnswer{slot: q.Slot, head: head, vote: vote, err: err}
+	isRetryDue := r.behind.err != nil && head == r.behind.head && q.Slot >= r.behind.slot+r.behind.retryAfter
+	switch {
+	case head >= r.behind.slot, hasSettledElsewhere:
+		r.askBehind(ctx, q, 1)
+	case isRetryDue:
+		r.askBehind(ctx, q, min(2*r.behind.retryAfter, r.clock.PerEpoch))
 	}
 	return r.recall(q.Slot, head)
+}
+
+func (r *VoteReader) askBehind(ctx context.Context, q VoteQuery, retryAfter uint64) {
+	vote, err := r.ask(ctx, q)
+	r.behind = voteAnswer{slot: q.Slot, head: r.head, vote: vote, err: err, retryAfter: retryAfter}
 }
 
 // awaitBlockOrDeadline returns the slot of the node's head, once the first rule allows a request.
@@ -136,19 +149,30 @@ type attestedCheckpoint struct {
 	Root  *beaconapi.Bytes32 `json:"root"`
 }
 
+// request sends committee_index first, also from Gloas on. The specification drops it there, but
+// Lighthouse, Nimbus and Grandine still demand it.
+func (r *VoteReader) request(ctx context.Context, slot uint64) (attestationData, error) {
+	get := func(omitsIndex bool) (attestationData, error) {
+		path := fmt.Sprint("/eth/v1/validator/attestation_data?slot=", slot)
+		if !omitsIndex {
+			path += "&committee_index=0"
+		}
+		data, err := beaconapi.GetData[attestationData](ctx, r.client, path)
+		if err == nil {
+			r.omitsIndex = omitsIndex
+		}
+		return data, err
+	}
+	data, err := get(r.omitsIndex)
+	if beaconapi.HasStatus(err, http.StatusBadRequest) {
+		return get(!r.omitsIndex)
+	}
+	return data, err
+}
+
 func (r *VoteReader) ask(ctx context.Context, q VoteQuery) (*Vote, error) {
 	epoch := q.Slot / r.clock.PerEpoch
-	// From Gloas on, the request has no committee index.
-	other := fmt.Sprint("/eth/v1/validator/attestation_data?slot=", q.Slot)
-	path := other + "&committee_index=0"
-	if q.Schedule.HasBegun(beaconapi.Gloas, epoch) {
-		path, other = other, path
-	}
-	data, err := beaconapi.GetData[attestationData](ctx, r.client, path)
-	if beaconapi.HasStatus(err, http.StatusBadRequest) {
-		// The node may have another schedule, for example because it has missed the fork.
-		data, err = beaconapi.GetData[attestationData](ctx, r.client, other)
-	}
+	data, err := r.request(ctx, q.Slot)
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,8 @@ package confirm
 
 import (
 	"net/http"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -97,8 +99,78 @@ func TestLaggingNodeDissentsAfterAFailedRequest(t *testing.T) {
 			j.goToDeadline(epoch, 6)
 			j.requireError(wrong, ErrUnconfirmed)
 		}
-		require.Len(j.t, j.nodes[1].Take("attestation_data"), 1)
 	})
+}
+
+func TestFailedRequestToALaggingNodeIsRepeatedEverMoreRarely(t *testing.T) {
+	t.Parallel()
+	withJury(t, Confirmation{1, Enforce}, []string{right}, func(j *jury) {
+		j.stopHead(0, 7*32)
+		j.nodes[0].Set(func(n *beacontest.Node) {
+			n.Intercept = beacontest.Refuse("attestation_data", http.StatusInternalServerError)
+		})
+		client := j.beaconNodes[0].client
+		reader := NewVoteReader(client, j.clock)
+		var asked []uint64
+		for slot := range uint64(6 * 32) {
+			if slot == 100 {
+				j.nodes[0].Set(func(n *beacontest.Node) { n.Intercept = nil })
+			}
+			j.goToDeadline(10+slot/32, slot%32)
+			j.nodes[0].Take("attestation_data") // The jury has a reader of its own.
+			_, err := reader.Read(j.t.Context(), VoteQuery{
+				Slot: 10*32 + slot, Schedule: &beaconapi.Schedule{}, Now: time.Now, Head: client.SyncedHead,
+			})
+			require.Equal(j.t, slot >= 127, err == nil, "slot %d: %v", slot, err)
+			if len(j.nodes[0].Take("attestation_data")) > 0 {
+				asked = append(asked, slot)
+			}
+		}
+		require.Equal(j.t, []uint64{0, 1, 3, 7, 15, 31, 63, 95, 127}, asked)
+	})
+}
+
+func TestOneFailedRequestDoesNotStopTheVotesOfAHaltedChain(t *testing.T) {
+	t.Parallel()
+	withJury(t, Confirmation{2, Enforce}, []string{right, right}, func(j *jury) {
+		j.stopHead(0, 7*32)
+		j.stopHead(1, 7*32)
+		j.nodes[1].Set(func(n *beacontest.Node) {
+			n.Intercept = beacontest.Refuse("attestation_data", http.StatusInternalServerError)
+		})
+		j.goToDeadline(10, 5)
+		j.requireError(right, ErrUnconfirmed)
+		j.nodes[1].Set(func(n *beacontest.Node) { n.Intercept = nil })
+		j.goToDeadline(10, 6)
+		require.NoError(j.t, j.Confirm(j.t.Context(), j.voteFor(right), time.Now()))
+	})
+}
+
+func TestRefusedFormOfARequestIsNotRepeated(t *testing.T) {
+	t.Parallel()
+	for refused, withIndex := range map[string]int{"nothing": 3, "committee_index": 1} {
+		withJury(t, Confirmation{1, Strict}, []string{right}, func(j *jury) {
+			j.nodes[0].Set(func(n *beacontest.Node) {
+				n.Intercept = beacontest.Refuse(refused, http.StatusBadRequest)
+			})
+			client := j.beaconNodes[0].client
+			reader := NewVoteReader(client, j.clock)
+			schedule, err := client.Schedule(j.t.Context())
+			require.NoError(j.t, err)
+			require.True(j.t, schedule.HasBegun(beaconapi.Gloas, 20))
+			j.goTo(20, 0)
+			j.nodes[0].Take("attestation_data") // The jury has a reader of its own.
+			for slot := range uint64(3) {
+				j.goToDeadline(20, slot)
+				_, err := reader.Read(j.t.Context(), VoteQuery{
+					Slot: 20*32 + slot, Schedule: schedule, Now: time.Now, Head: client.SyncedHead,
+				})
+				require.NoError(j.t, err)
+			}
+			lacksIndex := func(q beacontest.Request) bool { return !strings.HasSuffix(q.URI, "committee_index=0") }
+			require.Len(j.t, slices.DeleteFunc(j.nodes[0].Take("attestation_data"), lacksIndex), withIndex)
+		})
+	}
 }
 
 func TestNodeOnAHaltedChainIsAskedOnceMore(t *testing.T) {
