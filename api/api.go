@@ -82,6 +82,7 @@ func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	cfg.Validators.SigningRefusals = cfg.Overview.Reports.Refusals
 	validators, err := validators.New(cfg.Validators, cfg.HTTP)
 	if err != nil {
 		return nil, nil, err

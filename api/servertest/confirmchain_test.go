@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/api/validators"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
@@ -113,6 +115,51 @@ func TestConfirmChainEndsTheItemOfWaitingKeys(t *testing.T) {
 		require.True(w, w.attestsFrom(justified))
 		require.NotContains(w, codesOf(w.overview()), "source-not-justified")
 		require.Contains(w, codesOf(w.overview()), "pool-stopped")
+	})
+}
+
+func TestRefusedVotesOutweighTheHealthyChainOfOtherBeaconNodes(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		w := newAlarmWorld(h)
+		w.moveKeyIn(nil)
+		require.False(w, w.attestsFrom(1))
+		w.node.Must(fsmpb.NewCommand(&fsmpb.ObserveJustified{Epoch: 3, PresentEpoch: 4}))
+		w.run(4)
+		summary := *w.watcher.Load().Summary()
+		summary.Outlook.Finality.Overruled.Head = summary.Outlook.Finality.Head
+		summary.Outlook.Finality.Overruled.Justified = 1
+		key := fmt.Sprintf("0x%x", simKey(movedKey))
+		keystores := wire.AllocationRequest{
+			Namespace: "default", Pod: "files", PodUID: "1", Keys: 1, SlashingProtection: true,
+		}
+		w.importFreeKeys(1)
+		var refusals atomic.Pointer[[]wire.SigningRefusals]
+		refusals.Store(new([]wire.SigningRefusals))
+		reports := overview.NewReports(func() overview.Report {
+			return overview.Report{ID: "node-a", Signer: true, Chain: &summary, Refusals: *refusals.Load()}
+		}, inProcess(http.NotFound))
+		w.change(func(c *api.Config) {
+			c.Overview.Reports = reports
+			c.Validators.JustifiedEpoch = func(context.Context, uint64) (uint64, error) { return 1, nil }
+			c.Validators.PrevailingJustified = func(context.Context, uint64, uint64) uint64 { return 3 }
+			c.Validators.ChainSummary = func() *beacon.Summary { return &summary }
+		})
+		for _, tc := range []struct {
+			reason string
+			ago    time.Duration
+			warns  bool
+		}{{"paused", 0, false}, {"low-watermark", 0, true}, {"low-watermark", 2 * simEpoch, false}} {
+			refusals.Store(&[]wire.SigningRefusals{{Reason: tc.reason, Last: time.Now().Add(-tc.ago)}})
+			ctx, cancel := context.WithTimeout(w.Context(), 11*time.Second)
+			reports.Run(ctx, w.node.Status)
+			cancel()
+			require.Equal(w, tc.warns, slices.Contains(codesOf(w.overview()), "source-not-justified"), tc)
+			shown := read[wire.Key](w.T, w.get("/v1/keys/"+key)).AssumedSource
+			require.Equal(w, tc.warns, shown.Problem != "", tc)
+			file := read[wire.Allocation](w.T, w.post(keystores, "")).SlashingProtection
+			require.Equal(w, tc.warns, file.HighestJustifiedEpoch > 0, tc)
+		}
 	})
 }
 

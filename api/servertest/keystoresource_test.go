@@ -61,21 +61,18 @@ func TestAllocationWarnsOfALowJustifiedEpoch(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		prevailing       uint64
-		known            bool
 		highest, belowIt int64
 	}{
-		"one node is on a minority fork": {prevailing: 20, known: true},
-		"most nodes are below it":        {prevailing: 9, known: true, highest: 20, belowIt: 9},
-		"no other node answers":          {highest: 20, belowIt: 7},
+		"one node is on a minority fork": {prevailing: 20},
+		"most nodes are below it":        {prevailing: 9, highest: 20, belowIt: 9},
+		"no other node answers":          {prevailing: 7, highest: 20, belowIt: 7},
 	} {
 		h := seeded(t, func(c *api.Config) {
 			c.Validators.Chain = &validators.Chain{
 				GenesisTime: time.Now().Add(-30 * 32 * 12 * time.Second), SecondsPerSlot: 12, SlotsPerEpoch: 32,
 			}
 			c.Validators.JustifiedEpoch = func(context.Context, uint64) (uint64, error) { return 7, nil }
-			c.Validators.PrevailingJustified = func(context.Context, uint64) (uint64, bool) {
-				return test.prevailing, test.known
-			}
+			c.Validators.PrevailingJustified = func(context.Context, uint64, uint64) uint64 { return test.prevailing }
 		})
 		h.node.RaiseFeatureLevel()
 		h.assignKeys("web-0", "uid-1", 1)

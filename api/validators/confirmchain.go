@@ -124,10 +124,19 @@ func (s *Service) assumedSourceOf(view *fsm.View, k *fsmpb.Key) wire.AssumedSour
 		return source
 	}
 	chain := cmp.Or(s.cfg.ChainSummary(), &beacon.Summary{}).Outlook.Finality
+	if own := chain.WithoutSecondOpinion(); own != chain && s.refusesVotes(view) {
+		chain = own
+	}
 	if assumed.Waits(view, h, chain) {
 		pool := assumed.ByPool(view, chain)[view.PoolOf(k)]
 		source.Problem = pool.Text() + " " + pool.Advice()
 		source.Command = pool.Command()
 	}
 	return source
+}
+
+func (s *Service) refusesVotes(view *fsm.View) bool {
+	clock := clockOf(s.cfg.Chain)
+	return s.cfg.SigningRefusals != nil &&
+		assumed.RefusesVotes(view, s.cfg.SigningRefusals(), clock.Genesis, clock.Epoch(), time.Now())
 }

@@ -137,12 +137,10 @@ func (s *Service) addSourceEpoch(ctx context.Context, view *fsm.View, a *fsmpb.A
 	for _, pubkey := range a.GetKeys() {
 		highest = max(highest, view.OutsideSource(pubkey))
 	}
-	if highest > justified && s.cfg.PrevailingJustified != nil {
+	if highest > justified && s.cfg.PrevailingJustified != nil && !s.refusesVotes(view) {
 		// The beacon node in use may be alone on a fork, which is no reason to warn the pod.
 		perEpoch := uint64(w.SlotsPerEpoch) //nolint:gosec // positive
-		if prevailing, known := s.cfg.PrevailingJustified(ctx, perEpoch); known {
-			justified = prevailing
-		}
+		justified = s.cfg.PrevailingJustified(ctx, perEpoch, justified)
 	}
 	if highest > justified {
 		w.JustifiedEpoch = httpserver.Int(justified)

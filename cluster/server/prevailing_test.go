@@ -27,7 +27,6 @@ func TestAPIGetsASecondOpinionOnTheJustifiedEpoch(t *testing.T) {
 	require.NoError(t, o.addBeacon(&api))
 	// On a busy machine, an answer can come too late to count.
 	require.Eventually(t, func() bool {
-		justified, _ := api.PrevailingJustified(t.Context(), 6)
-		return justified == 9
+		return api.PrevailingJustified(t.Context(), 6, 0) == 9
 	}, time.Minute, time.Millisecond)
 }

@@ -10,9 +10,13 @@ package assumed
 
 import (
 	"fmt"
+	"slices"
+	"time"
 
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/signerreason"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/shell"
@@ -38,6 +42,30 @@ func Waits(view *fsm.View, h *fsmpb.SigningHistory, chain beacon.Finality) bool 
 	watermark := h.GetAttestation().GetTarget()
 	staysBelow := h.GetAssumedSource() > chain.Justified && chain.Present >= watermark+graceEpochs
 	return staysBelow && chain.Head >= watermark && view.IsWithSigner(view.Key(h.GetPubkey()))
+}
+
+// RefusesVotes reports whether the signer is refusing votes because their source is below an
+// assumed one. A pod then follows a chain that has justified too little, so a healthy chain at
+// other beacon nodes must silence no warning.
+func RefusesVotes(
+	view *fsm.View, refusals []wire.SigningRefusals, genesis time.Time, epoch time.Duration, now time.Time,
+) bool {
+	var last time.Time
+	for _, r := range refusals {
+		if r.Reason == string(signerreason.LowWatermark) && r.Last.After(last) {
+			last = r.Last
+		}
+	}
+	// A key votes once in an epoch, so a lasting cause has a refusal in the last two.
+	if epoch == 0 || now.Sub(last) > graceEpochs*epoch {
+		return false
+	}
+	// Up to the watermark's epoch, the same code refuses votes whatever their source. The first
+	// vote that is signed clears the assumed source.
+	refusedIn := uint64(max(0, last.Sub(genesis)/epoch))
+	return slices.ContainsFunc(view.AssumedAbove(0), func(h *fsmpb.SigningHistory) bool {
+		return refusedIn > h.GetAttestation().GetTarget() && view.IsWithSigner(view.Key(h.GetPubkey()))
+	})
 }
 
 // Cause explains the wait.

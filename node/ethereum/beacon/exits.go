@@ -257,11 +257,13 @@ func (e *Exits) JustifiedEpoch(ctx context.Context, firstSlot uint64) (uint64, e
 	})
 }
 
-// PrevailingJustified returns the justified epoch that most beacon nodes show, or false if there is
-// no second opinion. Use it for warnings only: a source must be safe on every chain.
-func (e *Exits) PrevailingJustified(ctx context.Context, slotsPerEpoch uint64) (uint64, bool) {
-	progress, known := e.nodes.PrevailingProgress(ctx, slotsPerEpoch)
-	return progress.Justified, known
+// PrevailingJustified returns the justified epoch that most beacon nodes show, or own if that is no
+// valid second opinion. Use it for warnings only: a source must be safe on every chain.
+func (e *Exits) PrevailingJustified(ctx context.Context, slotsPerEpoch, own uint64) uint64 {
+	if progress, known := e.nodes.PrevailingProgress(ctx, slotsPerEpoch, own); known {
+		return progress.Justified
+	}
+	return own
 }
 
 // submitGrace is how long the other beacon nodes may take once one has accepted an exit. A slower

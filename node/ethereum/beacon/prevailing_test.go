@@ -56,6 +56,29 @@ func watchedFinality(t *testing.T, cfg Config) Finality {
 	return w.Summary().Outlook.Finality
 }
 
+// secondOpinion returns the justified epoch by which an allocation warns.
+func secondOpinion(t *testing.T, cfg Config) uint64 {
+	t.Helper()
+	e, err := NewExits(cfg)
+	require.NoError(t, err)
+	own, err := e.JustifiedEpoch(t.Context(), 0)
+	require.NoError(t, err)
+	return e.PrevailingJustified(t.Context(), 32, own)
+}
+
+func TestOnlyAChainThatJustifiesOverrulesTheNodeInUse(t *testing.T) {
+	t.Parallel()
+	for others, want := range map[uint64]uint64{90: 80, 97: 80, 98: 98, 99: 99} {
+		timetest.Run(t, func(t *testing.T) {
+			cfg, _ := configOf(t, []func(*beacontest.Node){justifying(80), justifying(others), justifying(others)})
+			finality := watchedFinality(t, cfg)
+			require.Equal(t, want, finality.Justified)
+			require.EqualValues(t, 80, finality.WithoutSecondOpinion().Justified)
+			require.Equal(t, want, secondOpinion(t, cfg))
+		})
+	}
+}
+
 func TestJustifiedEpochIsNotDecidedByAMinority(t *testing.T) {
 	t.Parallel()
 	type changes = []func(*beacontest.Node)
@@ -77,7 +100,6 @@ func TestJustifiedEpochIsNotDecidedByAMinority(t *testing.T) {
 		},
 		"and others are stuck":         {changes{justifying(90), healthy, stuck, stuck}, 99},
 		"the chain stalls":             {changes{justifying(90), justifying(90), justifying(90)}, 90},
-		"it stalls, and one is lower":  {changes{justifying(80), justifying(90), justifying(90)}, 90},
 		"it stalls after a split":      {changes{justifying(95), justifying(90), justifying(90)}, 90},
 		"both of two chains stall":     {changes{justifying(95), justifying(90)}, 90},
 		"only a foreign one is higher": {changes{justifying(90), foreign}, 90},
@@ -91,12 +113,7 @@ func TestJustifiedEpochIsNotDecidedByAMinority(t *testing.T) {
 				timetest.Run(t, func(t *testing.T) {
 					cfg, _ := configOf(t, slices.Concat(test.nodes[first:], test.nodes[:first]))
 					require.Equal(t, test.want, watchedFinality(t, cfg).Justified)
-
-					e, err := NewExits(cfg)
-					require.NoError(t, err)
-					justified, known := e.PrevailingJustified(t.Context(), 32)
-					require.True(t, known)
-					require.Equal(t, test.want, justified)
+					require.Equal(t, test.want, secondOpinion(t, cfg))
 				})
 			})
 		}

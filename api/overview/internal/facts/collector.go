@@ -7,6 +7,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/assumed"
 	"github.com/keysteward/keysteward/api/internal/signinhealth"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
@@ -142,6 +143,10 @@ func (c *Collector) addChain(f *Facts, isRecovering bool) {
 	f.Chain = c.sources.Reports.Chain()
 	if f.Chain != nil {
 		f.Outlook = outlookAt(f.Chain.Outlook, f.At, f.Epoch)
+		own := f.Outlook.Finality.WithoutSecondOpinion()
+		if own != f.Outlook.Finality && assumed.RefusesVotes(f.View, f.Refusals, f.Genesis, f.Epoch, f.At) {
+			f.Outlook.Finality = own
+		}
 		f.Standstill = f.Chain.Standstill
 		f.ChainProblem = f.Chain.Problem
 	}

@@ -35,6 +35,14 @@ func MergeRefusals(f *Facts) []wire.SigningRefusals {
 	})
 }
 
+// Refusals returns the refused signing requests in the members' last reports.
+func (r *Reports) Refusals() (all []wire.SigningRefusals) {
+	for _, report := range r.all() {
+		all = append(all, report.Refusals...)
+	}
+	return all
+}
+
 // correctedElsewhere reports whether a pod whose fee recipient one member has refused has since
 // named the right recipient to another member. The other member does not know which keys were
 // refused, so it cannot check that those were corrected. But a client repeats a refused request, so

@@ -70,10 +70,22 @@ type Finality struct {
 	Present   uint64    `json:"present"`
 	Finalized uint64    `json:"finalized"`
 	// Justified is the justified epoch, and Head is the epoch of the beacon node's head. Both are 0
-	// before version 0.9.0. If the beacon node in use lags in justifying, they are those on which
-	// most nodes agree. Finalized remains its own, because that is how an operator learns of it.
+	// before version 0.9.0. If the beacon node in use lags in justifying, they are those of
+	// [beaconapi.Nodes.PrevailingProgress]. Finalized remains its own, because that is how an
+	// operator learns of it.
 	Justified uint64 `json:"justified,omitempty"`
 	Head      uint64 `json:"head,omitempty"`
+	// Overruled is the answer of the beacon node in use, if other nodes have raised Justified.
+	Overruled beaconapi.Progress `json:"overruled,omitzero"`
+}
+
+// WithoutSecondOpinion returns the finality as the beacon node in use shows it, if that is worse.
+func (f Finality) WithoutSecondOpinion() Finality {
+	if f.Overruled != (beaconapi.Progress{}) {
+		f.Justified = f.Overruled.Justified
+		f.Head = f.Overruled.Head
+	}
+	return f
 }
 
 // IsStalled reports whether the chain is in an inactivity leak, as is_in_inactivity_leak of the
@@ -126,14 +138,13 @@ func (w *Watcher) readOutlook(ctx context.Context, view *fsm.View, now time.Time
 		fresh[c] = w.scheduleOf(c, schedule, present)
 		justified, finalized, err := c.Checkpoints(ctx)
 		if err == nil {
-			progress := w.checkProgress(ctx, head, uint64(justified))
-			o.Finality = Finality{
+			o.Finality = w.withSecondOpinion(ctx, Finality{
 				At:        now.UTC(),
 				Present:   present,
 				Finalized: uint64(finalized),
-				Justified: progress.Justified,
-				Head:      progress.Head,
-			}
+				Justified: uint64(justified),
+				Head:      head / w.clock.PerEpoch,
+			})
 		}
 		return errors.Join(err, w.readQueue(ctx, c, view, newQueuePredictor(schedule, w.clock, present), &o.Queue))
 	})
@@ -147,17 +158,22 @@ func (w *Watcher) readOutlook(ctx context.Context, view *fsm.View, now time.Time
 	return reached
 }
 
-// checkProgress asks all beacon nodes if the one in use has not justified the epoch before its
+// withSecondOpinion asks all beacon nodes if the one in use has not justified the epoch before its
 // head's.
-func (w *Watcher) checkProgress(ctx context.Context, head, justified uint64) beaconapi.Progress {
-	own := beaconapi.Progress{Head: head / w.clock.PerEpoch, Justified: justified}
-	if own.Head <= own.Justified+1 {
-		return own
+func (w *Watcher) withSecondOpinion(ctx context.Context, f Finality) Finality {
+	if f.Head <= f.Justified+1 {
+		return f
 	}
-	if prevailing, known := w.outlookNodes.PrevailingProgress(ctx, w.clock.PerEpoch); known {
-		return prevailing
+	prevailing, known := w.outlookNodes.PrevailingProgress(ctx, w.clock.PerEpoch, f.Justified)
+	if !known {
+		return f
 	}
-	return own
+	if prevailing.Justified > f.Justified {
+		f.Overruled = beaconapi.Progress{Head: f.Head, Justified: f.Justified}
+	}
+	f.Justified = prevailing.Justified
+	f.Head = prevailing.Head
+	return f
 }
 
 func (o *Outlook) setForks(schedule *beaconapi.Schedule, clock beaconapi.Clock, now time.Time) {
