@@ -11,19 +11,24 @@ import (
 )
 
 // restore restores a backup of the present state.
-func (w *watched) restore() {
+func (w *watched) restore() { w.backUp()() }
+
+// backUp returns the function that restores the present state.
+func (w *watched) backUp() (restore func()) {
 	var backup strings.Builder
 	_, err := w.View().WriteTo(&backup)
 	require.NoError(w.t, err)
 	data := []byte(backup.String())
 	at := w.View().Meta().GetAppliedIndex()
 	sum := sha256.Sum256(data)
-	w.Must(fsmpb.NewCommand(&fsmpb.StageRestore{RestoreId: "r", Data: data}))
-	w.Must(fsmpb.NewCommand(&fsmpb.FinishRestore{
-		RestoreId: "r", Sha256: sum[:], Index: at, ClusterId: "c", Force: true,
-	}))
-	w.Begin()
-	w.changeLeader(w.watcher.Summary(), Span{})
+	return func() {
+		w.Must(fsmpb.NewCommand(&fsmpb.StageRestore{RestoreId: "r", Data: data}))
+		w.Must(fsmpb.NewCommand(&fsmpb.FinishRestore{
+			RestoreId: "r", Sha256: sum[:], Index: at, ClusterId: "c", Force: true,
+		}))
+		w.Begin()
+		w.changeLeader(w.watcher.Summary(), Span{})
+	}
 }
 
 func (w *watched) checkRestored() error {
