@@ -140,6 +140,18 @@ func (v *View) PausedKey(t *fsmpb.PauseTarget) *fsmpb.Key {
 	return v.Key(pubkey)
 }
 
+// EndsWithItsPool reports whether a confirmation for a whole pool ends a key's pause. It does if
+// the only thing known is that the key has signed outside the cluster. A key that was exported or
+// retired, or whose keystore a pod may have, needs a confirmation that names it.
+func (v *View) EndsWithItsPool(p *fsmpb.Pause) bool {
+	hasFurtherCause := hasBlock(p) || len(p.GetPods()) > 0 || strings.Contains(p.GetReason(), pausedForExport)
+	if p.GetCause() != fsmpb.Pause_CAUSE_RUNS_ELSEWHERE || hasFurtherCause {
+		return false
+	}
+	k := v.PausedKey(p.GetTarget())
+	return k != nil && k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED
+}
+
 // RefusePaused returns a refusal if a pause stops the pod from signing with the key. The pod may be
 // nil.
 func (v *View) RefusePaused(p *fsmpb.Pod, pubkey []byte) *Refusal {

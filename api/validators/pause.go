@@ -1,6 +1,7 @@
 package validators
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 	"strings"
@@ -284,6 +285,22 @@ func keystoresInPods(view *fsm.View) iter.Seq2[*fsmpb.Key, *fsmpb.Pod] {
 	}
 }
 
+// keysPausedInPools returns the targets of the pools' keys that were paused for signing elsewhere.
+// Their order is that of the ordinals, which needs the fewest audit records.
+func keysPausedInPools(view *fsm.View, pools []string) (targets []*fsmpb.PauseTarget) {
+	var keys []*fsmpb.Key
+	for p := range view.Pauses() {
+		if k := view.PausedKey(p.GetTarget()); view.EndsWithItsPool(p) && slices.Contains(pools, view.PoolOf(k)) {
+			keys = append(keys, k)
+		}
+	}
+	slices.SortFunc(keys, func(a, b *fsmpb.Key) int { return cmp.Compare(a.GetOrdinal(), b.GetOrdinal()) })
+	for _, k := range keys {
+		targets = append(targets, fsm.KeyTarget(k.GetPubkey()))
+	}
+	return targets
+}
+
 func (s *Service) resumeSigning(c *httpserver.Call, body wire.ResumeRequest) (httpserver.Answer, error) {
 	named, err := pauseTargets(body.Targets)
 	if err != nil {
@@ -295,6 +312,10 @@ func (s *Service) resumeSigning(c *httpserver.Call, body wire.ResumeRequest) (ht
 	targets, err := targetsToResume(c, named)
 	if err != nil {
 		return httpserver.Answer{}, err
+	}
+	if body.ConfirmStopped && len(body.Targets.Pools) > 0 {
+		// The pools' own pauses end last, so that they still hold if a command fails.
+		targets = append(keysPausedInPools(c.Node().View(), body.Targets.Pools), targets...)
 	}
 	for part := range slices.Chunk(targets, fsm.MaxPauseTargets) {
 		resume := &fsmpb.ResumeSigning{

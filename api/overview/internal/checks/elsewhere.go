@@ -10,7 +10,6 @@ import (
 	"github.com/keysteward/keysteward/api/overview/internal/scope"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/shell"
 )
 
 var KeyRunsElsewhere = &Kind{
@@ -18,40 +17,6 @@ var KeyRunsElsewhere = &Kind{
 	Alert: "KeystewardKeyRunsElsewhere", Runbook: "a-key-runs-elsewhere",
 	When: "a key [signed outside the cluster](../validators/duties.md#keys-that-run-elsewhere), or a " +
 		"[restore](restores.md#decide-disputes) has paused a key that may run elsewhere",
-}
-
-var manyKeysElsewhere = Check{Kinds: []*Kind{KeyRunsElsewhere}, Find: elsewhereItems}
-
-// elsewhereItems reports keys that the chain shows to sign outside the cluster, if they are so many
-// that the leader has paused none.
-func elsewhereItems(f *facts.Facts) (items []Item) {
-	if f.Chain == nil {
-		return nil
-	}
-	for pool, n := range f.Chain.ElsewhereByPool {
-		it := manyElsewhereItem(n, f.Chain.Epoch, "--pool", pool)
-		it.Title += " in pool " + pool
-		it.Scope = scope.KeysOfPool(pool)
-		items = append(items, it)
-	}
-	if f.Chain.Elsewhere > 0 && len(f.Chain.ElsewhereByPool) == 0 {
-		// Earlier Keysteward versions report no counts per pool.
-		items = append(items, manyElsewhereItem(f.Chain.Elsewhere, f.Chain.Epoch, "--all"))
-	}
-	return items
-}
-
-func manyElsewhereItem(keys int, epoch uint64, target ...string) Item {
-	return Item{
-		Kind: KeyRunsElsewhere, Title: "Many keys seem to run elsewhere",
-		Text: fmt.Sprintf(
-			"%d keys signed in epoch %d, but not through this cluster. "+
-				"None was paused, because the beacon node may be wrong.",
-			keys, epoch),
-		Action: "Check the keys with another beacon node. " +
-			"If they do sign elsewhere, pause signing and stop the other validator client.",
-		Command: "keysteward pause " + shell.Join(target...) + " --reason 'keys run elsewhere'",
-	}
 }
 
 var signedInQuarantine = Check{Kinds: []*Kind{KeyRunsElsewhere}, Find: signedInQuarantineItems}

@@ -25,11 +25,17 @@ const ReasonPause = "pause"
 
 var pausedSigning = Check{Kinds: []*Kind{SigningPaused, KeyRunsElsewhere}, Find: pauseItems}
 
-// pauseItems returns the items about paused signing, one for each pause. An
-// item's Object names what is paused, such as a key or a pool. If operators have paused many
-// keys of one pool, those pauses share one item.
+// pauseGroup is equal for pauses of keys that can share one item.
+type pauseGroup struct {
+	pool  string
+	cause fsmpb.Pause_Cause
+}
+
+// pauseItems returns the items about paused signing, one for each pause. An item's Object names
+// what is paused, such as a key or a pool. If many keys of one pool are paused by operators, or for
+// signing elsewhere, those pauses share one item.
 func pauseItems(f *facts.Facts) (items []Item) {
-	keysByPool := make(map[string][]*fsmpb.Pause)
+	groups := make(map[pauseGroup][]*fsmpb.Pause)
 	for p := range f.View.Pauses() {
 		k := f.View.PausedKey(p.GetTarget())
 		switch {
@@ -37,19 +43,23 @@ func pauseItems(f *facts.Facts) (items []Item) {
 			items = append(items, WidePauseItem(p))
 		case k == nil, k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED:
 			// An unknown or retired key has no duties to miss.
-		case p.GetCause() == fsmpb.Pause_CAUSE_OPERATOR:
-			keysByPool[f.View.PoolOf(k)] = append(keysByPool[f.View.PoolOf(k)], p)
+		case p.GetCause() == fsmpb.Pause_CAUSE_OPERATOR, f.View.EndsWithItsPool(p):
+			group := pauseGroup{f.View.PoolOf(k), p.GetCause()}
+			groups[group] = append(groups[group], p)
 		default:
 			items = append(items, KeyPauseItem(p, k))
 		}
 	}
-	for pool, pauses := range keysByPool {
-		if len(pauses) > MaxPerCode {
-			items = append(items, manyPausesItem(pool, pauses))
-			continue
-		}
-		for _, p := range pauses {
-			items = append(items, KeyPauseItem(p, f.View.PausedKey(p.GetTarget())))
+	for group, pauses := range groups {
+		switch {
+		case len(pauses) <= MaxPerCode:
+			for _, p := range pauses {
+				items = append(items, KeyPauseItem(p, f.View.PausedKey(p.GetTarget())))
+			}
+		case group.cause == fsmpb.Pause_CAUSE_OPERATOR:
+			items = append(items, manyPausesItem(group.pool, pauses))
+		default:
+			items = append(items, manyElsewhereItem(f.View, group.pool, pauses))
 		}
 	}
 	return items
@@ -137,4 +147,24 @@ func manyPausesItem(pool string, pauses []*fsmpb.Pause) Item {
 	}
 	it.Command = "keysteward pause --list"
 	return it
+}
+
+// manyElsewhereItem is for every caller who sees one of the keys, so it names none of them.
+func manyElsewhereItem(view *fsm.View, pool string, pauses []*fsmpb.Pause) Item {
+	keys := make([]scope.Scope, len(pauses))
+	since := pauses[0].GetWallMs()
+	for i, p := range pauses {
+		keys[i] = scope.Key(view.PausedKey(p.GetTarget()))
+		since = min(since, p.GetWallMs())
+	}
+	return Item{
+		Kind: KeyRunsElsewhere, Reason: ReasonPause, Since: httpserver.Time(since),
+		Scope: scope.KeysOfPool(pool).AlsoFor(keys...),
+		Title: "Many keys of pool " + pool + " run elsewhere",
+		Text: fmt.Sprintf("%d keys signed without this cluster, and are paused. keysteward pause --list names them.",
+			len(pauses)),
+		Action: adviceStopOtherClient + "Then resume. If it still runs, the keys are slashed. " +
+			"If you find no such client, check some of the keys with another beacon node.",
+		Command: "keysteward resume " + shell.Join("--pool", pool) + " --confirm-stopped",
+	}
 }

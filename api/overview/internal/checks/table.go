@@ -38,7 +38,6 @@ var table = []*Check{
 	&paidAfterRetirement,
 	&retiredKeys,
 	&slashedKeys,
-	&manyKeysElsewhere,
 	&signedInQuarantine,
 	&pausedSigning,
 	&liftedBans,

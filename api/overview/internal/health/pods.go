@@ -156,7 +156,7 @@ func (e *Evaluator) itemsAffectingPod(h shares.Holding, r facts.KeyResults, own 
 	}
 	for _, it := range e.items.InPool[pool] {
 		_, isManyKeys := it.Scope.KeysOfPool()
-		if it.Kind == checks.SigningPaused && isManyKeys && r.Count[facts.OutcomePaused] > 0 {
+		if it.Reason == checks.ReasonPause && isManyKeys && r.Count[facts.OutcomePaused] > 0 {
 			items = append(items, it)
 		}
 	}

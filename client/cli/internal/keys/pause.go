@@ -69,21 +69,24 @@ func ResumeCommand(a *kit.App) *cobra.Command {
 only a pause that was made with --all. The command lists the pauses that have ended, and
 those that remain.
 
-Use --confirm-stopped for a key that was paused because it signed outside the cluster.
+Use --confirm-stopped for a key that was paused because it signed outside the cluster. With
+--pool, it resumes all such keys of the pool, and ends the pool's own pause. You must still
+name a key that was exported or retired, or whose keystore a former pod may have.
 
 WARNING: if the other validator client still has the key, the key signs in two places and is
 slashed.
 
 Steps for --confirm-stopped:
  1. Stop the other validator client permanently, and delete its keystores.
- 2. Run this command with the key and --confirm-stopped. A free key then goes into
-    quarantine, like an imported one.
+ 2. Run this command with --confirm-stopped, and the keys or their pool. A free key then
+    goes into quarantine, like an imported one.
 
 See also "A key runs elsewhere" in the runbook.
 
 ` + kit.ExitHelp,
-		Example: "  keysteward resume --pod staking/validator-0",
-		RunE:    f.With(a, f.resume),
+		Example: `  keysteward resume --pod staking/validator-0
+  keysteward resume --pool main --confirm-stopped`,
+		RunE: f.With(a, f.resume),
 	})
 	cmd.Flags().BoolVar(&f.confirmStopped, "confirm-stopped", false, "confirm that the keys no longer run elsewhere")
 	kit.WithoutVariable(cmd, "confirm-stopped")

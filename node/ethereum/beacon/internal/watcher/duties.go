@@ -47,8 +47,7 @@ func (w *Watcher) proposal(k *fsmpb.Key, h Holder, slot uint64) Proposal {
 func (w *Watcher) evaluate(ctx context.Context, c *beaconapi.Client, s keystate.Session, r *epochRecord) error {
 	view := s.View()
 	keys := keysByValidatorIndex(view)
-	elsewhere, err := w.pauseKeysActiveElsewhere(ctx, s, keys, r)
-	if err != nil {
+	if err := w.pauseKeysActiveElsewhere(ctx, s, keys, r); err != nil {
 		return err
 	}
 	t := w.newEpochTally(view, r)
@@ -64,7 +63,7 @@ func (w *Watcher) evaluate(ctx context.Context, c *beaconapi.Client, s keystate.
 		t.shared.Proposals = t.outcomes(keys)
 		w.record(&t.shared)
 	}
-	t.publish(elsewhere)
+	t.publish()
 	return nil
 }
 
@@ -310,7 +309,7 @@ func worstFirst(a, b Group) int {
 	)
 }
 
-func (t *epochTally) publish(elsewhere map[string]int) {
+func (t *epochTally) publish() {
 	w := t.w
 	// Storing &t.keys instead would keep the whole tally from being garbage collected.
 	keys := t.keys
@@ -328,11 +327,6 @@ func (t *epochTally) publish(elsewhere map[string]int) {
 		s.Epoch = t.epoch
 		s.Began = w.clock.StartOf(t.epoch).UTC()
 		s.Ended = w.clock.StartOf(t.epoch + 1).UTC()
-		s.ElsewhereByPool = elsewhere
-		s.Elsewhere = 0
-		for _, n := range elsewhere {
-			s.Elsewhere += n
-		}
 		s.Pods = slices.Clone(pods[:min(len(pods), maxPods)])
 		s.Pools = pools[:min(len(pools), maxPods)]
 		s.Validators = t.committees.Active

@@ -1,6 +1,7 @@
 package watcher
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,11 +16,6 @@ import (
 )
 
 const (
-	// maxPausedAtOnce is how many keys of one pool can be paused in one epoch for signing outside
-	// the cluster. If more are found, none of them is paused, because wrong data from a beacon node
-	// must not stop all validators. The limit is per pool, so that an owner who exceeds it does not
-	// disable the protection for other owners.
-	maxPausedAtOnce = 64
 	// clockMargin allows for clock skew, in slots: the timestamp of a proof of termination can lag
 	// a validator client's clock.
 	clockMargin = 2
@@ -51,35 +47,27 @@ func firstEpochAfterProof(view *fsm.View, k *fsmpb.Key, clock beaconapi.Clock) u
 	return (clock.SlotAt(since)+clockMargin)/clock.PerEpoch + 1
 }
 
-// pauseKeysActiveElsewhere pauses the keys that signed outside the cluster in an epoch. It skips
-// pools with more than maxPausedAtOnce such keys, and returns the number of such keys for each
-// skipped pool.
+// pauseKeysActiveElsewhere pauses the keys that signed outside the cluster in an epoch, however
+// many they are. A needless pause costs rewards, but a missing one costs stake.
 func (w *Watcher) pauseKeysActiveElsewhere(
 	ctx context.Context, s keystate.Session, keys map[uint64]*fsmpb.Key, r *epochRecord,
-) (map[string]int, error) {
+) error {
 	view := s.View()
 	lastBlock := make(map[uint64]uint64)
 	for _, b := range slices.Concat(r.blocks, r.dropped) {
 		lastBlock[b.Proposer] = max(lastBlock[b.Proposer], b.Slot)
 	}
-	byPool := make(map[string]findings)
+	var active findings
 	for index, k := range keys {
 		if f := w.signedElsewhere(view, k, r.epoch, r.voted.Has(index), lastBlock[index]); f != nil {
-			byPool[view.PoolOf(k)] = append(byPool[view.PoolOf(k)], f)
+			active = append(active, f)
 		}
 	}
-	var active findings
-	tooMany := make(map[string]int)
-	for pool, found := range byPool {
-		if len(found) <= maxPausedAtOnce {
-			active = append(active, found...)
-			continue
-		}
-		w.log.Error(
-			"too many keys seem to run elsewhere: none were paused", "pool", pool, "keys", len(found), "epoch", r.epoch)
-		tooMany[pool] = len(found)
-	}
-	return tooMany, w.reportActivity(ctx, s, r.epoch, active, nil)
+	// Audit records list ranges of ordinals, so this order needs the fewest records.
+	slices.SortFunc(active, func(a, b *fsmpb.ObserveActivity_Finding) int {
+		return cmp.Compare(view.Key(a.GetPubkey()).GetOrdinal(), view.Key(b.GetPubkey()).GetOrdinal())
+	})
+	return w.reportActivity(ctx, s, r.epoch, active, nil)
 }
 
 // signedElsewhere checks whether the key signed outside the cluster in an epoch. It returns a

@@ -12,9 +12,9 @@ import (
 
 const movedKeys = 8
 
-// moveToSigner brings all keys to the point at which their former signer stops, and returns the steps
-// that the operator takes right then. The former signer's messages are not in the history that the
-// cluster has afterwards.
+// moveToSigner brings all keys to the point at which their former signer stops, and returns the
+// steps that the operator takes right then. The former signer's messages are not in the history
+// that the cluster has afterwards.
 type moveToSigner func(*watched) (finish func())
 
 var movesToSigner = map[string]moveToSigner{

@@ -200,18 +200,6 @@ func TestDeepReorgPausesNoKeyForTheVotesOfOthers(t *testing.T) {
 	require.Zero(t, total.Attested)
 }
 
-func TestMassFindingsInAPoolPauseNoKey(t *testing.T) {
-	t.Parallel()
-	w := newWatched(t, maxPausedAtOnce+2)
-	w.movePool(&fsmpb.PoolSettings{}, 3)
-	w.confirm(false)
-	w.onChain = always
-	w.until(14)
-	require.Equal(t, []uint64{3}, w.paused())
-	require.Equal(t, map[string]int{fsm.DefaultPool: maxPausedAtOnce + 1}, w.watcher.Summary().ElsewhereByPool)
-	require.Equal(t, maxPausedAtOnce+1, w.watcher.Summary().Elsewhere)
-}
-
 func TestQuarantineEndsWhenItsEstimateSays(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, 2)

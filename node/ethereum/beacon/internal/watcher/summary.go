@@ -127,7 +127,7 @@ type Proposal struct {
 	// Why is the reason for a missed block or a lost payload. It is empty if that is unknown.
 	Why string `json:"why,omitempty"`
 	// PaidTo and OwedTo are set for a block that paid an address other than its pool's fee
-	// recipient.
+	// recipient. OwedTo is empty if the pool has none, and the block paid the zero address.
 	PaidTo string `json:"paidTo,omitempty"`
 	OwedTo string `json:"owedTo,omitempty"`
 	// PaidBy is set if a builder sent the fees to PaidTo with a transaction.
@@ -184,19 +184,13 @@ func (s Span) overlaps(other Span) bool { return s.From.Before(other.To) && othe
 type Summary struct {
 	// At is the time of the last change.
 	At time.Time `json:"at"`
-	// Epoch is the last epoch that was read, or 0 if none was. Pools, Pods and Elsewhere describe
-	// that epoch.
+	// Epoch is the last epoch that was read, or 0 if none was. Pools and Pods describe that epoch.
 	Epoch uint64    `json:"epoch"`
 	Began time.Time `json:"began,omitzero"`
 	Ended time.Time `json:"ended,omitzero"`
 	Pools []Group   `json:"pools,omitempty"`
 	// Pods is sorted so that the pods with the most failing keys come first.
 	Pods []Group `json:"pods,omitempty"`
-	// ElsewhereByPool counts, for each pool, the keys that signed outside the cluster and were left
-	// unpaused. Such a key is normally paused automatically, but not if its pool has too many of
-	// them. Elsewhere is the total over all pools. Members of older versions know only Elsewhere.
-	ElsewhereByPool map[string]int `json:"elsewhereByPool,omitempty"`
-	Elsewhere       int            `json:"elsewhere,omitempty"`
 	// Hours, Missed, WithoutPayload and Mispaid cover a day, and have the oldest first.
 	Hours          []Hour     `json:"hours,omitempty"`
 	Missed         []Proposal `json:"missed,omitempty"`
