@@ -16,7 +16,7 @@ var BlockPaidElsewhere = &Kind{
 	Code: "block-paid-elsewhere", Severity: critical, Area: wire.AreaKeys,
 	Alert: generalAlert, Runbook: "fees-go-to-another-address",
 	When: "a block of the last hour [paid another address](../validators/duties.md#who-was-paid) " +
-		"than its pool's fee recipient",
+		"than its pool's fee recipient, or on mainnet the zero address",
 }
 
 // blockRetention is how long a lost or wrongly paid block stays on the attention list.
@@ -47,11 +47,14 @@ func mispaidItem(b beacon.Proposal) Item {
 		it := holderItem(BlockPaidElsewhere, b.Holder, b.At, "pays fees to another address")
 		it.Text = fmt.Sprintf("Its block of slot %d paid %s instead of %s, the fee recipient of pool %s.",
 			b.Slot, b.PaidTo, b.OwedTo, b.Pool)
+		if b.OwedTo == "" {
+			it.Text = fmt.Sprintf("Its block of slot %d paid the zero address, which burns the fees.", b.Slot)
+		}
 		it.Action = "Check the fee recipient in the validator client, " +
 			"its beacon node and its builder, before the next block."
 		return it
 	}
-	return Item{
+	it := Item{
 		Kind: BlockPaidElsewhere, Since: b.At,
 		Title: "A builder paid the fees of pool " + b.Pool + " to another address",
 		Scope: scope.Pool(b.Pool).AlsoFor(scope.Holder(b.Holder)),
@@ -62,4 +65,11 @@ func mispaidItem(b beacon.Proposal) Item {
 			"register again.",
 		Command: "keysteward keys show " + shell.Join(b.Pubkey),
 	}
+	if b.OwedTo == "" {
+		it.Text = fmt.Sprintf("In the block of slot %d, builder %s paid the zero address, which burns the fees.",
+			b.Slot, b.PaidBy)
+		it.Action = "Set a fee recipient in the validator client or in the pool, and check that the validator's " +
+			"registration at the relay has it."
+	}
+	return it
 }

@@ -34,8 +34,8 @@ var (
 		Code: "fee-recipient", Severity: critical, Area: wire.AreaKeys,
 		Alert: generalAlert, Runbook: "fees-go-to-another-address",
 		When: "within the last 15 minutes, a pod has requested a signature with a [fee " +
-			"recipient](../validators/pools.md#fee-recipient) other than its pool's, and has not used the " +
-			"correct address since",
+			"recipient](../validators/pools.md#fee-recipient) other than its pool's, or on mainnet with the zero " +
+			"address, and has not used a correct address since",
 		Notes: []string{
 			"A pod of a shared pool has one epoch to correct it.",
 			"For two epochs after the pool's address changes, a wrong fee recipient raises only `signing-failed`.",
@@ -91,6 +91,9 @@ func refusalItems(f *facts.Facts) (items []Item) {
 				"the wrong address. After the Gloas fork, they are lost instead."
 		}
 		pool, _ := shares.PoolOfPod(f.View, &fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod, Uid: r.PodUID})
+		if it.Kind == FeeRecipient && len(f.View.Pool(pool).GetSettings().GetFeeRecipient()) == 0 {
+			it.Title = it.Object + " uses a wrong fee recipient"
+		}
 		if reason == signerreason.FeeRecipient && fsm.FeeRecipientReverted(f.View.Pool(pool)) {
 			it.Action = "A restore changed the pool's fee recipient. " +
 				"Read keysteward restore status before you change the client."

@@ -76,7 +76,7 @@ func (v *statusView) chainDuties() {
 	mispaid := slices.Clone(d.PaidElsewhere)
 	slices.Reverse(mispaid)
 	printFirstItems(v, "", mispaid, func(p wire.Proposal) string {
-		return proposal("proposed in")(p) + fmt.Sprintf(" and paid %s instead of %s", p.PaidTo, p.OwedTo)
+		return proposal("proposed in")(p) + " and paid " + joinNonEmpty(" instead of ", p.PaidTo, p.OwedTo)
 	})
 	if n := d.Day.PaymentUnknown; n > 0 {
 		v.summaryLine("", format.Plural(int(n), "block")+" whose payment is unknown")

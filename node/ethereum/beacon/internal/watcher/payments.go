@@ -8,6 +8,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
 // payment says who got the fees of a block.
@@ -52,6 +53,8 @@ type paymentVerdict struct {
 	// names that address.
 	paidTo beaconapi.Address
 	paidBy *beaconapi.Address
+	// burned is set if the fees went to the zero address, which is wrong whatever the pool accepts.
+	burned bool
 }
 
 // paymentOf checks whether a block has paid the fees that it owes. If the block proves neither
@@ -59,26 +62,34 @@ type paymentVerdict struct {
 func (w *Watcher) paymentOf(
 	ctx context.Context, c *beaconapi.Client, b *beaconapi.Block, fees owedFees,
 ) paymentVerdict {
-	if len(fees.accepted) == 0 && !fees.uncertain {
+	acceptsAny := len(fees.accepted) == 0 && !fees.uncertain
+	forbidsBurning := validator.ForbidsBurningFees(w.nodes.Config.Network.GenesisValidatorsRoot)
+	if acceptsAny && !forbidsBurning {
 		return paymentVerdict{result: paidAsOwed}
 	}
-	v, err := w.evaluatePayment(ctx, c, b, fees)
+	feeRecipient, err := c.FeeRecipientOf(ctx, b)
+	var v paymentVerdict
+	if err == nil {
+		v, err = w.evaluatePayment(ctx, b, feeRecipient, fees)
+		v.burned = v.burned || (feeRecipient == beaconapi.Address{} && v.result != paidAsOwed)
+	}
 	if err != nil {
 		w.log.Warn("cannot check the fee recipient of a block", "slot", b.Slot, "reason", err)
 	}
-	if err != nil || (v.result == paidElsewhere && fees.uncertain) {
+	switch {
+	case forbidsBurning && v.burned:
+		return paymentVerdict{result: paidElsewhere, paidBy: v.paidBy}
+	case acceptsAny:
+		return paymentVerdict{result: paidAsOwed}
+	case err != nil, v.result == paidElsewhere && fees.uncertain:
 		return paymentVerdict{result: paymentUnknown}
 	}
 	return v
 }
 
 func (w *Watcher) evaluatePayment(
-	ctx context.Context, c *beaconapi.Client, b *beaconapi.Block, fees owedFees,
+	ctx context.Context, b *beaconapi.Block, feeRecipient beaconapi.Address, fees owedFees,
 ) (paymentVerdict, error) {
-	feeRecipient, err := c.FeeRecipientOf(ctx, b)
-	if err != nil {
-		return paymentVerdict{}, err
-	}
 	namesPool := slices.Contains(fees.accepted, feeRecipient)
 	hasBuildersBid := b.Bid != nil && b.Bid.Builder != beaconapi.SelfBuilt
 	dependsOnPromise := hasBuildersBid && (b.Bid.Gwei == 0 || b.Bid.PromisedGwei > 0)
@@ -132,6 +143,7 @@ func (fees owedFees) evaluateTransactions(list []beaconapi.Transaction, feeRecip
 		case atEnd && byBuilder && !tx.Empty:
 			v.paidTo = tx.To
 			v.paidBy = &feeRecipient
+			v.burned = i == len(list)-1 && tx.To == beaconapi.Address{}
 		}
 	}
 	return v

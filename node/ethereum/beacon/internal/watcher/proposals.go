@@ -76,7 +76,9 @@ func (t *epochTally) addBlock(ctx context.Context, c *beaconapi.Client, k *fsmpb
 		if v.paidBy != nil {
 			p.PaidBy = v.paidBy.String()
 		}
-		p.OwedTo = owed.accepted[0].String()
+		if len(owed.accepted) > 0 {
+			p.OwedTo = owed.accepted[0].String()
+		}
 		t.mispaid = append(t.mispaid, p)
 	}
 }

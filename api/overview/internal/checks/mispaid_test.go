@@ -1,0 +1,21 @@
+package checks
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/overview/internal/facts/factstest"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
+)
+
+func TestBurnedFeesOfAPoolWithoutARecipientRaiseTheItem(t *testing.T) {
+	t.Parallel()
+	for _, builder := range []string{"", "0xB0"} {
+		f := factstest.New().Facts()
+		f.Chain = &beacon.Summary{Mispaid: []beacon.Proposal{
+			{Holder: beacon.Holder{Pool: "default"}, Slot: 7, At: f.At, PaidTo: "0x00", PaidBy: builder},
+		}}
+		require.Contains(t, onlyItemOf(t, &mispaidBlocks, f).Text, "paid the zero address")
+	}
+}
