@@ -645,7 +645,8 @@ paths:
       summary: End pauses
       description: |
         Lifts the pauses of exactly these targets; wider and narrower pauses stay. A key that ran elsewhere
-        needs confirmStopped (409 without it). Roles: admin, operator.
+        needs confirmStopped (409 without it). With confirmStopped, a pool also stands for its keys that are
+        paused only because they signed elsewhere. Roles: admin, operator.
       requestBody:
         required: true
         content:
@@ -6777,7 +6778,7 @@ components:
         refusal: {type: string, description: "The signer's reason, if why is refused."}
         paidTo: {type: string, description: "Only in paidElsewhere: who got the fees."}
         paidBy: {type: string, description: "Only in paidElsewhere, before Gloas: the builder that paid the fees to the other address."}
-        owedTo: {type: string, description: "Only in paidElsewhere: the pool's fee recipient."}
+        owedTo: {type: string, description: "Only in paidElsewhere: the pool's fee recipient. Absent if it has none, and the block paid the zero address."}
     KeyDuties:
       type: object
       additionalProperties: false
