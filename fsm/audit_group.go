@@ -32,6 +32,8 @@ type groupKind struct {
 	action auditaction.Action
 	text   string
 	ofPods bool
+	// ofValidators is set for exits whose record names the validators.
+	ofValidators bool
 }
 
 type recordGroup struct {
@@ -42,6 +44,8 @@ type recordGroup struct {
 	// A group has either the ordinals of keys, or the names of pods.
 	ordinals []uint32
 	pods     []string
+	// validators has the validator index for each ordinal, if ofValidators is set.
+	validators map[uint32]string
 }
 
 // join returns the group for a record about a subject, which is a key or a pod. It returns nil if
@@ -57,7 +61,9 @@ func (h *heldRecords) join(kind groupKind, subject, object, detail string) *reco
 		return nil
 	}
 	if at <= previous {
-		h.groups = append(h.groups, &recordGroup{groupKind: kind, object: object, detail: detail})
+		h.groups = append(h.groups, &recordGroup{
+			groupKind: kind, object: object, detail: detail, validators: make(map[uint32]string),
+		})
 		at = len(h.groups)
 		h.newestOfKind[kind] = at
 	}
@@ -76,11 +82,19 @@ func (w *entryTxn) recordKey(action auditaction.Action, pubkey []byte, detail st
 		return
 	}
 	kind := groupKind{action: action, text: detail}
+	var validator string
 	if action == auditaction.KeyExit {
-		kind.text = audit.WithoutValidator(detail)
+		validator, kind.text = audit.CutValidator(detail)
+		kind.ofValidators = validator != "" && w.follows(exitRecordsNameValidators)
 	}
-	if g := w.held.join(kind, string(pubkey), object, detail); g != nil {
-		g.ordinals = append(g.ordinals, w.key(pubkey).GetOrdinal())
+	g := w.held.join(kind, string(pubkey), object, detail)
+	if g == nil {
+		return
+	}
+	ordinal := w.key(pubkey).GetOrdinal()
+	g.ordinals = append(g.ordinals, ordinal)
+	if kind.ofValidators {
+		g.validators[ordinal] = validator
 	}
 }
 
@@ -112,6 +126,10 @@ func (w *entryTxn) writeHeldRecords() {
 			w.record(g.action, g.object, g.detail)
 		case g.ofPods:
 			w.recordPods(g)
+		case g.ofValidators:
+			for detail := range audit.ExitGroupDetails(truncate(g.text), g.validators) {
+				w.recordWhole(g.action, "", detail)
+			}
 		default:
 			for detail := range audit.GroupDetails(truncate(g.text), g.ordinals, maxStoredText) {
 				w.recordWhole(g.action, "", detail)

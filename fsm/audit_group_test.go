@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -72,6 +73,46 @@ func TestCommandOnManyKeysWritesFewRecords(t *testing.T) {
 	}
 	require.Equal(t, wantActions, actionsOf(keys[500]))
 	require.Equal(t, wantActions[:1], actionsOf(pubkey(1001)))
+}
+
+func TestRecordOfSeveralExitsNamesTheValidators(t *testing.T) {
+	t.Parallel()
+	for level, want := range map[uint32]string{
+		NetworkChangeLevel: "3 keys: from epoch 7, signed only; ordinals 1-3",
+		DefaultsLevel:      "3 keys: validators 71,70,2000000 from epoch 7, signed only; ordinals 1-3",
+	} {
+		r := newReplicaAt(t, level)
+		keys := pubkeys(100, 3)
+		r.importNew(keys...)
+		records := r.recordsOf(&fsmpb.AllowExits{Exits: []*fsmpb.AllowExits_Exit{
+			{Pubkey: keys[2], Detail: audit.Exit(2_000_000, 7, false)},
+			{Pubkey: keys[0], Detail: audit.Exit(71, 7, false)},
+			{Pubkey: keys[1], Detail: audit.Exit(70, 7, false)},
+		}})
+		require.Len(t, records, 1)
+		require.Equal(t, want, records[0].GetDetail())
+		require.Equal(t, "from epoch 7, signed only", UnfoldFor(records[0], r.View().Key(keys[0])).GetDetail(),
+			"a key's part names no other validator")
+	}
+}
+
+func TestLongListOfExitsLosesNoValidator(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	keys := pubkeys(1000, MaxExits)
+	r.importNew(keys...)
+	exits := &fsmpb.AllowExits{}
+	var want, named []string
+	for i, key := range keys {
+		index := uint64(2_000_000 + 3*i)
+		want = append(want, strconv.FormatUint(index, 10))
+		exits.Exits = append(exits.Exits, &fsmpb.AllowExits_Exit{Pubkey: key, Detail: audit.Exit(index, 7, true)})
+	}
+	for _, a := range r.recordsOf(exits) {
+		named = append(named, strings.Split(strings.Fields(a.GetDetail())[3], ",")...)
+	}
+	require.Equal(t, want, named)
+	require.NoError(t, r.View().Check())
 }
 
 func TestImportMoveAndRetirementNameEachKey(t *testing.T) {

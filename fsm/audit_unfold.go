@@ -18,9 +18,13 @@ const (
 	podSeparator = ", "
 )
 
-// GroupOf returns the group of keys that a record stands for, if it stands for one.
+// GroupOf returns the group of keys that a record stands for, if it stands for one. Its text is
+// what holds for each of the keys.
 func GroupOf(a *fsmpb.Audit) (_ audit.Group, ok bool) {
 	group, ok := audit.ParseGroup(a.GetObject(), a.GetDetail())
+	if a.GetAction() == ExitAction {
+		group.Text = audit.WithoutValidators(group.Text)
+	}
 	return group, ok && !wasRefused(a) && actionOf(a).Class() != auditaction.KeyList
 }
 

@@ -3,7 +3,10 @@ package audit
 import (
 	"fmt"
 	"iter"
+	"maps"
+	"math"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -94,7 +97,51 @@ func Exit(validatorIndex, epoch uint64, submitted bool) string {
 	return detail
 }
 
-var leadingValidator = regexp.MustCompile(`^validator \d+ `)
+var leadingValidator = regexp.MustCompile(`^validator (\d+) `)
 
-// WithoutValidator returns the part of an [Exit] that a group of exits has in common.
-func WithoutValidator(detail string) string { return leadingValidator.ReplaceAllString(detail, "") }
+// CutValidator separates the validator's index in an [Exit] from the part that a group of exits has
+// in common. The index is empty if the detail has none.
+func CutValidator(detail string) (index, rest string) {
+	m := leadingValidator.FindStringSubmatch(detail)
+	if m == nil {
+		return "", detail
+	}
+	return m[1], detail[len(m[0]):]
+}
+
+const (
+	validatorsPrefix = "validators "
+	// maxExitsInRecord keeps the record of a group of exits to a few kilobytes.
+	maxExitsInRecord = 200
+)
+
+// ExitGroupDetails is [GroupDetails] for exits from feature level 14 on. It takes the validator
+// index for each ordinal, and gives details such as "2 keys: validators 70,12 from epoch 7;
+// ordinals 4-5". Unlike an ordinal, an index keeps its meaning after a restore. The indexes are in
+// the order of the ordinals, and form no ranges, so that a search of the text finds each.
+func ExitGroupDetails(text string, validators map[uint32]string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for ordinals := range slices.Chunk(slices.Sorted(maps.Keys(validators)), maxExitsInRecord) {
+			indexes := make([]string, len(ordinals))
+			for i, ordinal := range ordinals {
+				indexes[i] = validators[ordinal]
+			}
+			named := validatorsPrefix + strings.Join(indexes, ",") + " " + text
+			for detail := range GroupDetails(named, ordinals, math.MaxInt) {
+				if !yield(detail) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// WithoutValidators returns the text of a group of exits without the indexes of [ExitGroupDetails].
+func WithoutValidators(text string) string {
+	list, found := strings.CutPrefix(text, validatorsPrefix)
+	if !found {
+		return text
+	}
+	_, rest, _ := strings.Cut(list, " ")
+	return rest
+}
