@@ -114,6 +114,24 @@ func TestTokenAsJSONAndYAML(t *testing.T) {
 	require.NotContains(t, got.out, "kst_", "it is in the file")
 }
 
+func TestValidatorsTokenExpiresOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	cluster := clienttest.Start(t, 1)
+	cluster.RaiseFeatureLevel()
+	create := func(args string) time.Time {
+		var made admin.CreatedToken
+		require.NoError(t, json.Unmarshal([]byte(at(cluster).prints(t, "tokens create t -o json "+args)), &made))
+		return made.Expires
+	}
+	require.Zero(t, create("--pod a --max-keys 1"))
+	require.Zero(t, create("--role pod --pod staking/a --max-keys 1"))
+	in90Days := time.Now().Add(90 * 24 * time.Hour)
+	require.WithinDuration(t, in90Days, create("--pod a --max-keys 1 --expires-in 90d"), time.Hour)
+	require.WithinDuration(t, in90Days, create("--role operator"), time.Hour)
+	got := at(cluster).run(t, "tokens", "create", "t", "--pod", "a", "--max-keys", "1", "--expires-in", "")
+	require.Equal(t, ExitUsage, got.code, "an empty variable must not remove the expiry")
+}
+
 func TestTokensCheckArgumentsFirst(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)

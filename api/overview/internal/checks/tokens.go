@@ -127,9 +127,13 @@ func (g tokenGroup) action() string {
 		return "Change its expiry in the file of --token-hashes on every node, " +
 			"or remove it there if it is no longer needed."
 	}
-	return g.singularOrPlural("Extend the token; its holder does not need to change anything. "+
+	action := g.singularOrPlural("Extend the token; its holder does not need to change anything. "+
 		"If it is no longer needed, revoke it.",
 		"Extend the tokens; their holders do not need to change anything. Revoke those that are no longer needed.")
+	if g[0].Caller.Pod != nil {
+		action += " Add --expires-in 0 to remove the expiry."
+	}
+	return action
 }
 
 // command returns the CLI command that extends the group's tokens. It returns "" if the tokens are

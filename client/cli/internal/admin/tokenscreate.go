@@ -16,6 +16,8 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
 
+const defaultValidity = "90d"
+
 type tokensCreateFlags struct {
 	kit.Connection
 	kit.Output
@@ -45,7 +47,8 @@ cluster, such as those for audit records. Pods in Kubernetes need no access toke
 authenticate with their projected service-account token.
 
 Outside Kubernetes, give a validator the role pod (--pod, --max-keys). It may only request
-and release that pod's keys for the remote signer, and sign with them.
+and release that pod's keys for the remote signer, and sign with them. Such a token is
+valid until you revoke it, unless you give --expires-in.
 
 The role user may only get the kubeconfigs of one user of one logical cloud (--cloud,
 --user). Operators may create these tokens too. With --project instead of --cloud, the token
@@ -70,7 +73,8 @@ is bound to the first cloud that its holder requests.
 	flags.StringVar(&f.pod, "pod", "",
 		"limit the token to this pod: NAMESPACE/NAME, or NAME in --namespace or \"default\"; implies --role pod")
 	flags.IntVar(&f.maxKeys, "max-keys", 0, "with --pod: maximum number of keys that the pod may request (required)")
-	flags.StringVar(&f.expiresIn, "expires-in", "90d", "validity, such as 12h or 30d; 0: no expiry")
+	flags.StringVar(&f.expiresIn, "expires-in", "",
+		"validity, such as 12h or 30d; 0: no expiry (default: 0 for the role pod, otherwise "+defaultValidity+")")
 	flags.StringVar(&f.out, "out", "", "write the token to this new file")
 	kit.Complete(cmd, "role", tokenRoles...)
 	_ = cmd.MarkFlagFilename("out")
@@ -193,8 +197,20 @@ func (f *tokensCreateFlags) grant(cmd *cobra.Command, name string) (client.Token
 		}
 	}
 	var err error
-	grant.Expires, err = kit.ExpiryAfter(f.expiresIn)
+	grant.Expires, err = kit.ExpiryAfter(f.validity(cmd, grant.Role))
 	return grant, err
+}
+
+// validity returns --expires-in or its default. A validator's token has no default end, because
+// validators whose tokens were created together would stop together.
+func (f *tokensCreateFlags) validity(cmd *cobra.Command, role wire.TokenRole) string {
+	switch {
+	case cmd.Flags().Changed("expires-in"):
+		return f.expiresIn
+	case role == wire.TokenRolePod:
+		return "0"
+	}
+	return defaultValidity
 }
 
 func (f *tokensCreateFlags) limitToPod(_ *cobra.Command, grant *client.TokenGrant) error {

@@ -26,7 +26,8 @@ func (f *tokensExtendFlags) command(a *kit.App) *cobra.Command {
 		Short: "Postpone the expiry of access tokens",
 		Long: `Postpone the expiry of access tokens, by name or ID from keysteward status or
 keysteward tokens list. --all-pods selects every token with the role pod. The secrets stay
-the same, so validators need neither a new file nor a restart.
+the same, so validators need neither a new file nor a restart. --expires-in 0 removes the
+expiry.
 
 An expired token becomes valid again: revoke it instead if others may know it. A token with
 a later expiry is not changed, and a token that a restore has suspended stays suspended. If
@@ -34,14 +35,14 @@ any ID is unknown, no token is changed.
 
 ` + kit.ExitHelp,
 		Example: `  keysteward tokens extend ci --expires-in 30d
-  keysteward tokens extend --all-pods`,
+  keysteward tokens extend --all-pods --expires-in 0`,
 		Args: f.checkArguments,
 		RunE: f.Checked(f.With(a, f.run)),
 	}
 	f.Connection.AddTo(cmd, kit.DefaultTimeout)
 	f.Output.AddTo(cmd)
 	flags := cmd.Flags()
-	flags.StringVar(&f.expiresIn, "expires-in", "90d", "validity from now, such as 12h or 30d; 0: no expiry")
+	flags.StringVar(&f.expiresIn, "expires-in", defaultValidity, "validity from now, such as 12h or 30d; 0: no expiry")
 	flags.BoolVar(&f.allPods, "all-pods", false, "extend every token of the role pod that has not expired")
 	flags.StringVarP(&f.namespace, "namespace", "n", "",
 		"with --all-pods: extend only the tokens of pods in this namespace")
