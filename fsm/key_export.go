@@ -71,7 +71,9 @@ func (w keyTxn) canReimport(k *fsmpb.Key) bool {
 
 // reimportRetiredKey brings a retired key back when it is imported, and reports whether it did. The
 // key is quarantined like a newly imported one.
-func (w keyTxn) reimportRetiredKey(old *fsmpb.Key, sealed []byte, pool uint32, check fsmpb.DepositCheck) bool {
+func (w keyTxn) reimportRetiredKey(
+	old *fsmpb.Key, sealed []byte, pool uint32, check fsmpb.DepositCheck, action auditaction.Action,
+) bool {
 	d := w.deposit(old.GetPubkey())
 	countingPools := w.pools().poolsThatCount(old)
 	if w.follows(paidKeysReturn) && isExported(old) && isPlanned(d) {
@@ -106,7 +108,7 @@ func (w keyTxn) reimportRetiredKey(old *fsmpb.Key, sealed []byte, pool uint32, c
 	w.putKey(k)
 	w.restores().endCarriedPause(k.GetPubkey())
 	w.markHistoryUnknown(k.GetPubkey())
-	w.record(auditaction.KeyImport, hexName(k.GetPubkey()), "was retired: "+old.GetRetiredReason())
+	w.record(action, hexName(k.GetPubkey()), "was retired: "+old.GetRetiredReason())
 	if PoolID(old) != PoolID(k) && w.follows(recordsListKeys) {
 		w.recordMove(old, PoolID(k))
 	}

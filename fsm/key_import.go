@@ -55,7 +55,7 @@ func (w keyTxn) importKeys(c *fsmpb.ImportKeys) Result {
 	fresh := make(Imported, len(c.GetKeys()))
 	for i, k := range c.GetKeys() {
 		if old := w.key(k.GetPubkey()); old != nil {
-			fresh[i] = w.reimportRetiredKey(old, k.GetSealed(), poolFor(old), check)
+			fresh[i] = w.reimportRetiredKey(old, k.GetSealed(), poolFor(old), check, auditaction.KeyImport)
 			continue
 		}
 		fresh[i] = true

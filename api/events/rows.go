@@ -102,6 +102,7 @@ var pluralHeadings = map[string]string{
 	sentences[auditaction.KeyFree]:           "%d keys became free",
 	sentences[auditaction.KeyMove]:           "%d keys moved to another pool",
 	sentences[auditaction.KeyRetire]:         "%d keys were retired",
+	sentences[auditaction.KeyUnretire]:       "The retirement of %d keys was undone",
 	sentences[auditaction.KeyExit]:           "Exits were signed for %d keys",
 	sentences[auditaction.TokenCreate]:       "%d access tokens were created",
 	sentences[auditaction.TokenRevoke]:       "%d access tokens were revoked",

@@ -80,6 +80,7 @@ var sentences = map[auditaction.Action]string{
 	auditaction.KeyProof:        "The former signer of key {object} is considered stopped",
 	auditaction.KeyRegister:     "Offered key {object} was registered",
 	auditaction.KeyRetire:       "Key {object} was retired",
+	auditaction.KeyUnretire:     "The retirement of key {object} was undone",
 	auditaction.KeySignDeposit:  "Deposit data was signed for key {object}",
 	auditaction.SpareKeysSet:    "The spare key target was set to {keys}",
 	auditaction.SigningPause:    "Signing was paused for {object}",

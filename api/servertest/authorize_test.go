@@ -72,6 +72,7 @@ var routeRights = map[string]rights{
 	"POST /v1/keys/{pubkey}/confirm-stopped":       {"admin operator", nothing, nothing},
 	"GET /v1/keys/{pubkey}/exit":                   {"admin operator", nothing, nothing},
 	"POST /v1/keys/{pubkey}/exit":                  {"admin operator", nothing, nothing},
+	"POST /v1/keys/{pubkey}/unretire":              {"admin", nothing, nothing},
 	"POST /v1/keys/{pubkey}/retire":                {"admin operator", nothing, nothing},
 	"GET /v1/deposits":                             {"admin operator viewer", shown, nothing},
 	"GET /v1/stake-changes":                        {"admin operator viewer", shown, nothing},

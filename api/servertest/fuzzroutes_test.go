@@ -231,6 +231,7 @@ func routeSeeds(f *testing.F) (seeds []string) {
 		"POST /v1/keys/confirm-chain":            `{"all":true}`,
 		"POST /v1/keys/{pubkey}/confirm-stopped": `{"fence":1}`,
 		"POST /v1/keys/{pubkey}/exit":            `{"validatorIndex":1}`,
+		"POST /v1/keys/{pubkey}/unretire":        `{"fence":1}`,
 		"POST /v1/keys/{pubkey}/retire":          `{"reason":"exited"}`,
 		"POST /v1/deposits/resume": `{"chainId":1337,` +
 			`"account":"0x6163636f756e742d6f662d32302d627974657321","nonce":1}`,

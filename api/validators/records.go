@@ -69,6 +69,7 @@ func keyOf(c *httpserver.Call, view *fsm.View, k *fsmpb.Key) wire.Key {
 		CurrentCredentials:    httpserver.Hex(view.CurrentCredentials(k)),
 	}
 	w.Reimportable = view.CanReturn(k)
+	w.CanUnretire = view.CanUnretire(k)
 	if fsm.IsErased(k) {
 		w.ErasedAt = httpserver.Time(view.Erasure(k.GetPubkey()).GetWallMs())
 	}

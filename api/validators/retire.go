@@ -15,7 +15,7 @@ import (
 // maxReason is the maximum length in bytes of the reason that a caller gives.
 const maxReason = 256
 
-// retireKey retires a key permanently. The state machine checks whether the key is in use, so no
+// retireKey takes a key out of use. The state machine checks whether the key is in use, so no
 // pod can get the key between that check and the retirement.
 func retireKey(c *httpserver.Call, body wire.Retirement) (httpserver.Answer, error) {
 	pubkey, err := pathPubkey(c)
@@ -37,6 +37,24 @@ func retireKey(c *httpserver.Call, body wire.Retirement) (httpserver.Answer, err
 		return httpserver.Answer{}, err
 	}
 	return httpserver.OK(keyOf(c, c.Node().View(), c.Node().View().Key(pubkey))), nil
+}
+
+// unretireKey undoes an operator's retirement. The state machine makes every check.
+func (s *Service) unretireKey(c *httpserver.Call, body wire.RetiredKey) (httpserver.Answer, error) {
+	pubkey, err := pathPubkey(c)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	if body.Fence < 0 {
+		return httpserver.Answer{}, problem.BadField("fence",
+			"%d is not the fencing token of a key: expected 0 or greater", body.Fence)
+	}
+	unretire := &fsmpb.UnretireKey{Pubkey: pubkey, Fence: uint64(body.Fence), ReadsChain: s.cfg.MissingDeposits != nil}
+	if _, err := c.Propose(fsmpb.NewCommand(unretire)); err != nil {
+		return httpserver.Answer{}, err
+	}
+	view := c.Node().View()
+	return httpserver.OK(keyOf(c, view, view.Key(pubkey))), nil
 }
 
 // refuseRetiringOnlyCopy refuses to retire an imported key. The cluster may have the only copy of
@@ -62,7 +80,6 @@ func refuseRetiringOnlyCopy(c *httpserver.Call, pubkey []byte) error {
 		return nil
 	}
 	return problem.New(problem.OnlyCopy,
-		"key 0x%x: %s. Use force only if you have its keystore elsewhere; you can create a keystore with "+
-			"keysteward keys export",
+		"key 0x%x: %s. Use force to retire it anyway, or keysteward keys export to run it elsewhere",
 		pubkey, strings.Join(conditions.Warnings(conditions.Retire, facts), "; "))
 }

@@ -102,6 +102,7 @@ func (s *Service) Routes() []httpserver.Route {
 		op(get, "/v1/keys/{pubkey}/exit", keyChangers.WithSessions(), onLeader, s.previewExit),
 		op(post, "/v1/keys/{pubkey}/exit", keyChangers.NoSessions(), onLeader, httpserver.WithBody(s.exitValidator)),
 		op(post, "/v1/keys/{pubkey}/retire", keyChangers.WithSessions(), onLeader, httpserver.WithBody(retireKey)),
+		op(post, "/v1/keys/{pubkey}/unretire", admins.NoSessions(), onLeader, httpserver.WithBody(s.unretireKey)),
 		op(get, "/v1/deposits", ownReaders.WithSessions(), reads, requireKnownPool(s.listDeposits),
 			"pool", "state", "cursor", "limit"),
 		op(get, "/v1/signing/pauses", ownReaders.WithSessions(), reads, listPauses),

@@ -23,7 +23,8 @@ func retireDialog(r Request) (*Dialog, error) {
 	name := httpserver.Hex(pubkey)
 	risks, force := retirementRisks(conditions.Recorded(r.View, k))
 	return &Dialog{
-		Title: "Retire key " + name[:10] + "…", Text: "The key is never assigned again.", Reason: true,
+		Title: "Retire key " + name[:10] + "…", Reason: true,
+		Text: "The key is not assigned again, unless an admin brings it back.",
 		Seen: fmt.Sprint(k.GetState(), k.GetFence()), Back: address.Key(name), object: name,
 		Danger: &Danger{
 			Title: "This does not exit the validator", Name: name[:10], Button: "Retire key",

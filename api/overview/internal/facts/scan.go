@@ -166,7 +166,8 @@ func (sc *Scan) countUnconfirmedKeys(view *fsm.View) {
 			if s := k.GetAdopted(); s != nil && s.GetBlockNumber() == 0 {
 				sc.GenesisKeys++
 			}
-			if k.GetReturned() && fsm.IsOfferedIndex(k) {
+			// An admin's return of a key, unlike a deposit, marks its signing history as unknown.
+			if k.GetReturned() && fsm.IsOfferedIndex(k) && !view.SigningHistory(k.GetPubkey()).GetUnknown() {
 				sc.PaidAfterRetirement = append(sc.PaidAfterRetirement, k)
 			}
 		}

@@ -35,7 +35,7 @@ func KeysCommand(a *kit.App) *cobra.Command {
 		list.credentials.addTo(listCommand),
 		takeKeys(a, show.Command(a, "show PUBLICKEY", showSummary, nil, show.key), shownKey),
 		importCommand(a), exportKeysCommand(a), eraseCommand(a), confirmStoppedCommand(a), retireCommand(a),
-		exitValidatorCommand(a), checkKeysCommand(),
+		unretireCommand(a), exitValidatorCommand(a), checkKeysCommand(),
 		historyCommand(a), generateCommand(a), registerCommand(a), moveCommand(a))
 }
 
@@ -111,6 +111,9 @@ func (l *describeCommand) key(ctx context.Context, cmd *cobra.Command, c *client
 		}
 		if key.RetiredReason != "" {
 			g.Row("retired", retirementText(key.RetiredReason, key.RetiredDetail))
+		}
+		if key.CanUnretire {
+			g.Row("return", "an admin can undo the retirement with keysteward keys unretire")
 		}
 		if !key.ErasedAt.IsZero() {
 			g.Row("secret", "erased "+minuteText(key.ErasedAt))

@@ -27,22 +27,20 @@ func retireCommand(a *kit.App) *cobra.Command {
 	f := &retireFlags{}
 	cmd := &cobra.Command{
 		Use:   "retire PUBLICKEY… --reason TEXT",
-		Short: "Retire a key permanently",
-		Long: `Retire a key permanently, so that it is never allocated again. A key that was imported,
-adopted or paid for can return, but only with keysteward keys import.
+		Short: "Take a key out of use",
+		Long: `Take a key out of use, so that it is not allocated again. If the key was imported, adopted or
+paid for, an admin can undo this with keysteward keys unretire.
 
 Use this command for a key that this cluster must not use, such as one that another team
 runs. If the servers have a beacon node, keys of exited, slashed and withdrawn validators
 are retired automatically.
 
 WARNING: this does not exit the validator. Its stake stays deposited, and shrinks every
-epoch while the validator is not running. The mnemonic restores only keys of the seed. The
-cluster may have the only copy of an imported key, and does not disclose it after
-retirement.
+epoch while the validator is not running.
 
 Steps:
  1. Unless the validator runs elsewhere, exit it first with keysteward keys exit.
- 2. For an imported key, keep a copy of its keystore, or use keysteward keys export instead.
+ 2. To run the key elsewhere, use keysteward keys export instead.
  3. Run this command with a --reason.
 
 Imported keys and keys in use are retired only with --force:
@@ -50,8 +48,8 @@ Imported keys and keys in use are retired only with --force:
     the pod requests its keys again, the keystore is removed and another key is allocated,
     which may need a deposit.
   - A quarantined key may still be in use: do not run it elsewhere.
-  - An imported key without another keystore is lost: its validator can neither attest nor
-    exit, and loses stake.
+  - The cluster may have the only copy of an imported key. It cannot be exported while it is
+    retired.
   - A pending deposit continues. No pod gets its key, so the validator loses stake until you
     exit it.
 

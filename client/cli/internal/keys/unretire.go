@@ -1,0 +1,97 @@
+package keys
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+const unretireHelp = `Undo keysteward keys retire, as an admin. The command needs no keystore, and discloses none.
+The key returns to quarantine in its pool, as after an import, and keeps its pauses.
+
+Steps:
+ 1. Read in keysteward keys show why the key was retired.
+ 2. Run this command. It is safe to repeat, and stops at the first key that is refused.
+ 3. Permanently stop any other validator that has the key, or it is slashed. Then run
+    keysteward keys confirm-stopped.
+ 4. If a pod had the keystore, the key stays paused until that pod is proven stopped.
+    keysteward keys show names the pod.
+
+A key cannot return this way if it was exported or erased, has no final deposit, or if its
+validator has exited, was slashed or belongs to another owner.
+
+`
+
+type unretireFlags struct {
+	kit.Connection
+
+	// keys has the keys that this run has handled so far.
+	keys []wire.Key
+}
+
+func unretireCommand(a *kit.App) *cobra.Command {
+	f := &unretireFlags{}
+	cmd := &cobra.Command{
+		Use:     "unretire PUBLICKEY…",
+		Short:   "Undo an operator's retirement of keys",
+		Long:    unretireHelp + kit.ExitHelp,
+		Example: "  keysteward keys unretire index:1234",
+		RunE:    f.With(a, f.run),
+	}
+	f.AddTo(cmd, kit.DefaultTimeout)
+	return takeKeys(a, cmd, severalKeys)
+}
+
+func (f *unretireFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+	keys, err := publicKeys(args)
+	if err != nil {
+		return err
+	}
+	if len(keys) == 0 {
+		return kit.Usagef("keys unretire needs a public key, got none")
+	}
+	// What matters for a key that returns is the same as for an import.
+	check := wire.KeyCheck{Operation: wire.KeyCheckOperationImport, Pubkeys: kit.Each(keys, validator.PublicKey.String)}
+	if _, err := warnOfConditions(ctx, cmd, c, check, false); err != nil {
+		return fmt.Errorf("%w; nothing was changed", err)
+	}
+	for i, key := range keys {
+		err := f.unretire(ctx, cmd, c, key)
+		if err != nil && len(keys) > 1 {
+			return fmt.Errorf("%d of %d keys done: %w", i, len(keys), err)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f *unretireFlags) unretire(
+	ctx context.Context, cmd *cobra.Command, c *client.Client, pubkey validator.PublicKey,
+) error {
+	was, err := c.Key(ctx, pubkey)
+	if err != nil {
+		return err
+	}
+	key, err := c.UnretireKey(ctx, pubkey, was.Fence)
+	if client.IsType(err, client.TypeNotFound) { // The key exists, so the route does not.
+		return fmt.Errorf("%w: the servers are too old to undo a retirement: upgrade all members", err)
+	}
+	if err != nil {
+		return err
+	}
+	f.keys = append(f.keys, key)
+	outcome := "is not retired"
+	if key.RestsUntil != "" {
+		outcome = "is in quarantine " + key.RestsUntil
+	}
+	f.Done(cmd, kit.Fields{"keys": f.keys}, "%s %s", key.Pubkey, outcome)
+	return nil
+}

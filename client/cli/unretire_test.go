@@ -1,0 +1,45 @@
+package cli
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/client/clienttest"
+)
+
+func TestUnretireReturnsAKeyWithoutItsKeystore(t *testing.T) {
+	t.Parallel()
+	cluster, exported, _ := withExportedKey(t)
+	cluster.ImportKeys(foreignKey(t, 2))
+	key := foreignKey(t, 2).PublicKey().String()
+	sh := at(cluster)
+	sh.prints(t, "keys retire --force --reason mistake "+key)
+	require.Contains(t, sh.prints(t, "keys show "+key), "keysteward keys unretire")
+	require.NotContains(t, sh.prints(t, "keys show "+exported), "keysteward keys unretire")
+
+	got := sh.run(t, "keys", "unretire", key, exported)
+	require.Equal(t, ExitFailure, got.code)
+	require.Regexp(t, key+" is in quarantine .*keys confirm-stopped", got.out)
+	require.Regexp(t, "1 of 2 keys done: .*was exported", got.err)
+
+	sh.prints(t, "keys confirm-stopped --all-imported --without-deposit")
+	require.Equal(t, key+" is not retired\n", sh.prints(t, "keys unretire "+key))
+	require.Contains(t, sh.prints(t, "keys show "+key), "Retirement undone")
+	sh.prints(t, "keys export --yes --layout teku --out "+t.TempDir()+" "+key)
+}
+
+func TestUnretireAdvisesAnUpgradeOfOldServers(t *testing.T) {
+	t.Parallel()
+	cluster, key, _ := withExportedKey(t)
+	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
+		if !strings.HasSuffix(r.URL.Path, "/unretire") {
+			return false
+		}
+		clienttest.Problem(w, http.StatusNotFound, "not-found", "no such path")
+		return true
+	}
+	require.Contains(t, at(cluster).run(t, "keys", "unretire", key).err, "upgrade all members")
+}
