@@ -105,7 +105,10 @@ func (v *View) AwaitsExit(k *fsmpb.Key) bool {
 func (w keyTxn) isImportUndone(k *fsmpb.Key) bool {
 	r := w.meta.GetRestore()
 	isKey := func(pubkey []byte) bool { return slices.Equal(pubkey, k.GetPubkey()) }
-	return k.GetFence() <= r.GetConfirmedFence() && slices.ContainsFunc(r.GetFirstDiscardedImports(), isKey)
+	hasRow := rowByID[*fsmpb.UndoneImport](w.txn, tableUndoneImports, k.GetPubkey()) != nil
+	// A restore before [restoresNoteAllSecrets] has left no rows.
+	isListed := hasRow || slices.ContainsFunc(r.GetFirstDiscardedImports(), isKey)
+	return k.GetFence() <= r.GetConfirmedFence() && isListed
 }
 
 // erase removes the ciphertext of a retired key.

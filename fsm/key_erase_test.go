@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"bytes"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -204,4 +206,56 @@ func TestErasureIsRefusedAfterAnUndoneImport(t *testing.T) {
 	r.importFree(key)
 	r.exportAs("later", key)
 	r.ok(erasureOf(key, "later"))
+}
+
+func TestErasureIsRefusedAfterEveryUndoneImport(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	others := pubkeys(1000, maxDiscardedImports)
+	key := slices.Repeat([]byte{0xff}, PubkeyLength) // It comes after all others.
+	untouched := slices.Repeat([]byte{0xfe}, PubkeyLength)
+	for _, each := range [][]byte{key, untouched} {
+		r.importFree(each)
+		r.exportAs("e", each)
+	}
+	backup := r.View()
+	r.importNew(append(others, key)...)
+	for range 2 { // The second restore has only what the first has noted.
+		r.restoreAndConfirm(backup)
+		require.NotContains(t, r.View().Meta().GetRestore().GetFirstDiscardedImports(), key)
+		r.requireErasureRefused("erasure-after-undone-import", erasureOf(key, "e"))
+	}
+	read, err := decodeSnapshot(bytes.NewReader(snapshot(t, r.View())))
+	require.NoError(t, err)
+	require.NotNil(t, rowByID[*fsmpb.UndoneImport](read.view().txn, tableUndoneImports, key))
+	r.ok(erasureOf(untouched, "e"))
+}
+
+func TestRestoreNamesTheKeysOfItsBackupThatStayErased(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	keys := pubkeys(100, 3)
+	erase := func(key []byte) {
+		r.exportAs("e", key)
+		r.ok(erasureOf(key, "e"))
+	}
+	keptErased := func() [][]byte { return slices.Collect(r.View().KeptErased()) }
+	r.importFree(keys[0])
+	erase(keys[0])
+	r.importFree(keys[1])
+	backup := r.View()
+	r.importFree(keys[2])
+	erase(keys[1])
+	erase(keys[2])
+	require.Empty(t, keptErased())
+	for range 2 {
+		r.restoreAndConfirm(backup)
+		require.Equal(t, keys[1:2], keptErased(), "the backup has no secret of the others")
+	}
+	r.restoreAndConfirm(r.View())
+	require.Empty(t, keptErased())
+
+	r.restoreAndConfirm(backup)
+	r.importNew(keys[1])
+	require.Empty(t, keptErased())
 }

@@ -216,11 +216,16 @@ func (v *View) DiscardedImports(backup *View) iter.Seq[[]byte] {
 // The answer to the restore lists all of them.
 const maxDiscardedImports = 1000
 
-// noteDiscardedImports lists the keys of [View.DiscardedImports] in the record of the restore. It
-// adds the keys that an earlier restore discarded and that are still missing.
+// tableUndoneImports has a row for each key that [restoreTxn.noteDiscardedImports] has noted. One
+// record of a snapshot could not hold all of them.
+const tableUndoneImports = "undone_imports"
+
+// noteDiscardedImports notes the keys of [View.DiscardedImports], and lists the first of them in
+// the record of the restore. It adds the keys that an earlier restore discarded and that are still
+// missing.
 func (w restoreTxn) noteDiscardedImports(backup *View, old *entryTxn) {
 	discarded := collectRows(old.view().DiscardedImports(backup))
-	for _, pubkey := range old.meta.GetRestore().GetFirstDiscardedImports() {
+	for _, pubkey := range old.restores().notedImports() {
 		missingInBoth := w.key(pubkey) == nil && !old.key(pubkey).GetImported()
 		retiredInBoth := w.key(pubkey).GetRetiredReason() != "" && old.view().AwaitsImport(pubkey)
 		if missingInBoth || retiredInBoth {
@@ -228,6 +233,27 @@ func (w restoreTxn) noteDiscardedImports(backup *View, old *entryTxn) {
 		}
 	}
 	w.mutableRestore().FirstDiscardedImports = slices.Clone(discarded[:min(len(discarded), maxDiscardedImports)])
+	if !w.follows(restoresNoteAllSecrets) {
+		return
+	}
+	for _, row := range collectRows(rowsFrom[*fsmpb.UndoneImport](w.txn, tableUndoneImports, nil)) {
+		mustDelete(w.txn, tableUndoneImports, row)
+	}
+	for _, pubkey := range discarded {
+		mustInsert(w.txn, tableUndoneImports, &fsmpb.UndoneImport{Pubkey: pubkey})
+	}
+}
+
+// notedImports returns the keys whose import the last restore has undone. After a restore before
+// [restoresNoteAllSecrets], only the first of them are known.
+func (w restoreTxn) notedImports() (pubkeys [][]byte) {
+	for row := range rowsFrom[*fsmpb.UndoneImport](w.txn, tableUndoneImports, nil) {
+		pubkeys = append(pubkeys, row.GetPubkey())
+	}
+	if len(pubkeys) == 0 {
+		return w.meta.GetRestore().GetFirstDiscardedImports()
+	}
+	return pubkeys
 }
 
 // AwaitsImport reports whether a key whose import the last restore discarded is still out of use

@@ -1,6 +1,10 @@
 package fsm
 
 import (
+	"iter"
+
+	"google.golang.org/protobuf/proto"
+
 	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -26,6 +30,10 @@ func (w restoreTxn) carryErasures(backup *View, old *entryTxn) {
 			w.addErasedKey(was, old)
 		}
 		w.retireLike(retired, was)
+		if hasCiphertext(saved) && w.follows(restoresNoteAllSecrets) {
+			erasure = proto.CloneOf(erasure)
+			erasure.Restore = w.meta.GetRestore().GetNumber()
+		}
 		w.keys().erase(w.key(pubkey), erasure)
 		w.record(auditaction.KeyErase, hexName(pubkey), "it was erased before the restore")
 		// The erasure shows that the backup's exit was no longer awaited.
@@ -34,6 +42,19 @@ func (w restoreTxn) carryErasures(backup *View, old *entryTxn) {
 		}
 	}
 	w.keys().detachRetiredKeys(retired)
+}
+
+// KeptErased iterates over the keys that are erased, although the backup of the last restore has
+// their secrets.
+func (v *View) KeptErased() iter.Seq[[]byte] {
+	number := v.Meta().GetRestore().GetNumber()
+	return func(yield func([]byte) bool) {
+		for erasure := range v.Erasures() {
+			if number > 0 && erasure.GetRestore() == number && !yield(erasure.GetPubkey()) {
+				return
+			}
+		}
+	}
 }
 
 // addErasedKey adds a key that the backup lacks, so that a further restore still finds its erasure.

@@ -7,11 +7,13 @@ import (
 	"io"
 	"mime"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/backup"
@@ -83,7 +85,7 @@ func (s *Service) restoreFrom(c *httpserver.Call, in io.Reader) (httpserver.Answ
 	if err != nil {
 		return httpserver.Answer{}, restoreProblem(err)
 	}
-	answer := restoredBackupOf(file, before)
+	answer := restoredBackupOf(file, before, restored)
 	answer.Changes = new(restoreChanges(running, restored))
 	answer.SubmittedExits = submittedExits(running, restored)
 	if dryRun {
@@ -98,20 +100,29 @@ func (s *Service) restoreFrom(c *httpserver.Call, in io.Reader) (httpserver.Answ
 	return httpserver.OK(answer), nil
 }
 
-func restoredBackupOf(file *restore.File, replaced *fsmpb.Meta) wire.RestoredBackup {
+func restoredBackupOf(file *restore.File, replaced *fsmpb.Meta, restored *fsm.View) wire.RestoredBackup {
 	m := file.Manifest
 	w := wire.RestoredBackup{
 		ClusterID: m.ClusterID, Index: httpserver.Int(m.Index), MadeAt: m.MadeAt, DiscardedSeed: file.DiscardedSeed,
 		ReplacedCluster: replaced.GetClusterId(), ReplacedIndex: httpserver.Int(replaced.GetAppliedIndex()),
 	}
-	var discarded []string
-	for _, pubkey := range file.DiscardedImports {
-		discarded = append(discarded, httpserver.Hex(pubkey))
-	}
-	if len(discarded) > 0 {
-		w.DiscardedImports = &discarded
-	}
+	needsKeystore := func(pubkey []byte) bool { return !restored.CanUnretire(restored.Key(pubkey)) }
+	w.DiscardedImports = optionalKeys(file.DiscardedImports)
+	w.RetiredAgain = optionalKeys(slices.DeleteFunc(slices.Clone(file.DiscardedImports), needsKeystore))
+	w.ErasedKeys = optionalKeys(slices.Collect(restored.KeptErased()))
 	return w
+}
+
+// optionalKeys returns nil if there are no keys.
+func optionalKeys(pubkeys [][]byte) *[]string {
+	if len(pubkeys) == 0 {
+		return nil
+	}
+	names := make([]string, len(pubkeys))
+	for i, pubkey := range pubkeys {
+		names[i] = httpserver.Hex(pubkey)
+	}
+	return &names
 }
 
 // restoreProblem converts the known restore errors to problems. It returns other errors unchanged.

@@ -89,8 +89,8 @@ func isAdoptedInQuarantine(k *fsmpb.Key) bool {
 	return k.GetAdopted() != nil && !k.GetReturned() && fsm.IsQuarantinedSinceImport(k)
 }
 
-// addKeysOfRestore lists the keys that the restore has paused and that are still paused, and the
-// imported keys that it has discarded and that are still missing.
+// addKeysOfRestore lists the keys that the restore has paused and that are still paused, the
+// imported keys that it has discarded and that are still missing, and those that it kept erased.
 func addKeysOfRestore(w *wire.Restore, view *fsm.View) {
 	r := view.Meta().GetRestore()
 	for p := range view.Pauses() {
@@ -108,6 +108,9 @@ func addKeysOfRestore(w *wire.Restore, view *fsm.View) {
 		if view.AwaitsImport(pubkey) {
 			w.DiscardedImports = append(w.DiscardedImports, httpserver.Hex(pubkey))
 		}
+	}
+	for pubkey := range view.KeptErased() {
+		w.ErasedKeys = append(w.ErasedKeys, httpserver.Hex(pubkey))
 	}
 }
 

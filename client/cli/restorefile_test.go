@@ -114,6 +114,36 @@ func TestRestoreNamesDiscardedSecretsBeforeItAsks(t *testing.T) {
 		sh.run(t, "restore", path).err)
 }
 
+func TestRestoreNamesKeysThatStayOutOfUse(t *testing.T) {
+	t.Parallel()
+	file, _ := backupFile(t)
+	path := writeFile(t, string(file))
+	cluster, _, _ := restores(t, func(w http.ResponseWriter) {
+		writeAnswer(w, wire.RestoredBackup{
+			ErasedKeys: &[]string{"0xab"}, DiscardedImports: &[]string{"0xcd"}, RetiredAgain: &[]string{"0xcd"},
+		})
+	})
+	for _, flags := range [][]string{{"--dry-run"}, {"--yes"}, {"--yes", "--quiet"}} {
+		got := at(cluster).run(t, append([]string{"restore", path}, flags...)...)
+		require.Zero(t, got.code, got.err)
+		require.Regexp(t, "(?s)key 0xab stays erased.*key 0xcd is retired.*keys unretire", got.out+got.err, flags)
+		require.NotContains(t, got.out+got.err, "imported key 0xcd", "its secret is not lost")
+	}
+}
+
+func TestRestoreStatusNamesErasedKeys(t *testing.T) {
+	t.Parallel()
+	cluster := clienttest.Start(t, 1)
+	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Path != "/v1/restore" {
+			return false
+		}
+		writeAnswer(w, wire.Restore{Number: 1, ErasedKeys: []string{"0xab"}})
+		return true
+	}
+	require.Contains(t, at(cluster).prints(t, "restore status"), "key 0xab stays erased")
+}
+
 func TestRestoreErrors(t *testing.T) {
 	t.Parallel()
 	file, _ := backupFile(t)

@@ -163,6 +163,9 @@ func (f Facts) listState(report reportFunc) {
 // listSecret reports whether the cluster has a secret of the key's own, and what still needs it.
 func (f Facts) listSecret(report reportFunc) {
 	k := f.Key
+	if f.View.RestoreOpen() {
+		report(restoreOpen, "")
+	}
 	switch {
 	case !k.GetImported():
 		report(derived, "")

@@ -51,7 +51,8 @@ type condition int
 
 // Findings are reported in this order, so the first refusal is the most fundamental one.
 const (
-	erased condition = iota
+	restoreOpen condition = iota
+	erased
 	exported
 	foreign
 	retired
@@ -101,6 +102,7 @@ const (
 
 var table = [conditionCount][operationCount]Decision{
 	//                     exit  req.  top   with. comp. src.  targ. exp.  imp.  move  ret.  erase
+	restoreOpen:          {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, deny},
 	erased:               {deny, pass, pass, pass, pass, pass, pass, deny, pass, pass, pass, pass},
 	exported:             {warn, warn, deny, warn, warn, warn, deny, warn, pass, pass, pass, pass},
 	foreign:              {warn, warn, deny, warn, warn, warn, deny, deny, pass, pass, pass, pass},

@@ -51,7 +51,8 @@ Steps:
     that made the backup. Authenticate with a certificate, or a token from the
     servers' --token-hashes: the restore suspends all other access tokens.
  2. Run this command with --dry-run. It shows the changes to pools, clouds,
-    tokens and key-encryption keys, and the imported keys that it would discard.
+    tokens and key-encryption keys, the imported keys that it would discard, and
+    those that stay erased.
  3. If this cluster replaces another, stop that one permanently. For a
     rehearsal, leave it running, and never confirm the restore. Then run this
     command without --dry-run.
@@ -133,6 +134,9 @@ func (f *restoreFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, 
 	for _, secret := range discardedSecrets(done) {
 		kit.Warn(cmd, "discarded "+secret+": you can recover it only from your own copy or a newer backup")
 	}
+	for _, text := range keysOutOfUse(done) {
+		kit.Warn(cmd, text)
+	}
 	if !f.Quiet {
 		fmt.Fprintf(cmd.OutOrStdout(),
 			"restored: cluster %s is back at its state of %s (index %d); "+
@@ -177,6 +181,9 @@ func (f *restoreFlags) preview(
 			"The servers are too old to show what would change in pools, clouds, tokens and key-encryption keys.")
 	}
 	f.printChanges(out, preview)
+	for _, text := range keysOutOfUse(preview) {
+		fmt.Fprintf(out, "Out of use: %s.\n", text)
+	}
 	for _, secret := range secrets {
 		fmt.Fprintf(out, "Lost: %s.\n", secret)
 	}
@@ -236,12 +243,40 @@ func discardedSecrets(r wire.RestoredBackup) (secrets []string) {
 	if r.DiscardedSeed != "" {
 		secrets = append(secrets, "the seed with the fingerprint "+kit.OneLine(r.DiscardedSeed))
 	}
-	if r.DiscardedImports != nil {
-		for _, pubkey := range *r.DiscardedImports {
+	keepsSecret := make(map[string]bool)
+	for _, pubkey := range listOf(r.RetiredAgain) {
+		keepsSecret[pubkey] = true
+	}
+	for _, pubkey := range listOf(r.DiscardedImports) {
+		if !keepsSecret[pubkey] {
 			secrets = append(secrets, "imported key "+kit.OneLine(pubkey))
 		}
 	}
 	return secrets
+}
+
+// keysOutOfUse describes the keys that cannot sign after the restore, although the backup has their
+// secrets.
+func keysOutOfUse(r wire.RestoredBackup) (texts []string) {
+	for _, pubkey := range listOf(r.ErasedKeys) {
+		texts = append(texts, staysErased(kit.OneLine(pubkey)))
+	}
+	for _, pubkey := range listOf(r.RetiredAgain) {
+		texts = append(texts, "key "+kit.OneLine(pubkey)+" is retired in the backup: keysteward keys unretire "+
+			"brings it back")
+	}
+	return texts
+}
+
+func staysErased(pubkey string) string {
+	return "key " + pubkey + " stays erased: if it has a stake and no keystore, keep the backup, which has its secret"
+}
+
+func listOf(optional *[]string) []string {
+	if optional == nil {
+		return nil
+	}
+	return *optional
 }
 
 func (f *restoreFlags) send(

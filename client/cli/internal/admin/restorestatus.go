@@ -84,6 +84,9 @@ func restoredKeyNotes(g *kit.Grid, r wire.Restore) {
 	for _, pubkey := range r.DiscardedImports {
 		g.Note("discarded: the import of key %s", pubkey)
 	}
+	for _, pubkey := range r.ErasedKeys {
+		g.Note("%s", staysErased(pubkey))
+	}
 }
 
 func disputeNotes(g *kit.Grid, r wire.Restore) {
@@ -159,7 +162,8 @@ func stepsAfter(r wire.Restore) []restoreStep {
 		{
 			r.Open && len(r.DiscardedImports) > 0, "keysteward keys import FOLDER",
 			"before you confirm the restore, import the discarded keys that you still need; otherwise their pods " +
-				"trigger deposits for new keys",
+				"trigger deposits for new keys. A key that an operator had retired can return without a " +
+				"keystore, by keysteward keys unretire",
 		},
 		{
 			r.Open && r.ListedPods > 0, "keysteward assignments",
