@@ -451,6 +451,34 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/ExportedKeys"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/keys/{pubkey}/unretire:
+    parameters:
+      - {$ref: "#/components/parameters/Pubkey"}
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: unretireKey
+      tags: [keys]
+      summary: Undo an operator's retirement of a key
+      description: |
+        The key returns to quarantine in its pool, as after an import, and keeps its pauses. It
+        must have the retirement reason `operator`, its secret, and a validator that was imported,
+        adopted or paid for, and is neither exited, slashed nor front-run (409 `wrong-state`).
+        A key that is not retired does not change, so repeating is safe. Needs feature level 14.
+        Roles: admin.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/RetiredKey"}
+      responses:
+        "200":
+          description: The key, which is not retired.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Key"}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/keys/erase:
     parameters:
       - {$ref: "#/components/parameters/Forward"}
@@ -460,8 +488,8 @@ paths:
       summary: Remove the secrets of imported keys
       description: |
         Erases all keys or none. Each must be imported, and either be retired with its stake
-        withdrawn, or be exported by one of `openedExports`, with no exit awaited (409
-        `wrong-state`). Repeating the request is safe. The public key, its signing history and its
+        withdrawn, or be exported by one of `openedExports`, with no exit awaited and no restore
+        open (409 `wrong-state`). Repeating is safe. The public key, its signing history and its
         events stay. Older backups keep the encrypted secret, and so do the nodes' old log entries
         and snapshots for up to three weeks. Needs feature level 13. Roles: admin.
       requestBody:
@@ -713,9 +741,9 @@ paths:
     post:
       operationId: retireKey
       tags: [keys]
-      summary: Retire a key permanently
+      summary: Take a key out of use
       description: |
-        The key is never assigned again. This cannot be undone. It does not exit the
+        The key is not assigned again, unless an admin brings it back. This does not exit the
         validator: a running validator continues to sign until it requests its keys again. A
         key that is held, quarantined or has a pending deposit needs `force` (409
         `key-in-use`). So does an imported key, because the mnemonic cannot restore its
@@ -4702,8 +4730,9 @@ components:
         imported: {type: boolean, description: "The key was created outside the cluster."}
         adopted: {$ref: "#/components/schemas/Stake"}
         noDeposit: {type: boolean, description: "The chain has no final deposit for this imported key. It is not allocated until there is one, or an operator allows it."}
-        returned: {type: boolean, description: "The key was retired, and imported again."}
+        returned: {type: boolean, description: "The key was retired, and has returned."}
         erasedAt: {type: string, format: date-time, description: "When the secret of this imported key was erased."}
+        canUnretire: {type: boolean, description: "An operator has retired the key, and an admin can undo that."}
         reimportable: {type: boolean, description: "The key is retired, and returns if its keystore is imported."}
         restsUntil: {type: string, description: "What ends the quarantine of an imported or adopted key."}
         quarantineEndsAt: {type: string, format: date-time, description: "Estimate of when that quarantine ends. Absent if time alone does not end it, or if the end is overdue."}
@@ -4829,6 +4858,10 @@ components:
         discardedImports:
           type: array
           description: Up to 1,000 keys whose import the restore has undone, and that were not imported again.
+          items: {type: string}
+        erasedKeys:
+          type: array
+          description: The keys that stay erased, although the backup has their secrets.
           items: {type: string}
         podsWithPausedKeys:
           type: array
@@ -4999,6 +5032,12 @@ components:
         tokens:
           type: array
           items: {$ref: "#/components/schemas/Token"}
+    RetiredKey:
+      type: object
+      additionalProperties: false
+      required: [fence]
+      properties:
+        fence: {type: integer, format: int64, minimum: 0, description: "Fencing token of the key, so that a late request cannot undo a later retirement."}
     Retirement:
       type: object
       additionalProperties: false
@@ -5582,6 +5621,16 @@ components:
           type: array
           x-go-type-skip-optional-pointer: false # RestoredBackup stays comparable in Go
           description: The keys whose import is undone. The backup lacks their secrets, or has them retired.
+          items: {type: string}
+        retiredAgain:
+          type: array
+          x-go-type-skip-optional-pointer: false # RestoredBackup stays comparable in Go
+          description: Those of `discardedImports` that need no keystore to return, because an admin can undo their retirement.
+          items: {type: string}
+        erasedKeys:
+          type: array
+          x-go-type-skip-optional-pointer: false # RestoredBackup stays comparable in Go
+          description: The keys that stay erased, although the backup has their secrets.
           items: {type: string}
         changes:
           type: array

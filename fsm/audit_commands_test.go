@@ -91,6 +91,7 @@ var onRecord = map[protoreflect.Name]string{
 	"adopt_more_keys": "",
 	"export_keys":     "",
 	"erase_keys":      "",
+	"unretire_key":    "",
 	"observe_imports": "",
 	"waive_deposit":   "",
 

@@ -93,6 +93,8 @@ var commands = commandTable(
 		keySubject[*fsmpb.ConfirmStopped](auditaction.KeyProof)),
 	newCommandRow(keyTxn.observeValidators, baseLevel, duringRestore, nil),
 	newCommandRow(keyTxn.retireKeys, baseLevel, duringRestore, keysSubject[*fsmpb.RetireKeys](auditaction.KeyRetire)),
+	newCommandRow(keyTxn.unretireKey, DefaultsLevel, duringRestore,
+		keySubject[*fsmpb.UnretireKey](auditaction.KeyUnretire)),
 	newCommandRow(keyTxn.exportKeys, ExportLevel, afterRestore, keysSubject[*fsmpb.ExportKeys](auditaction.KeyExport)),
 	newCommandRow(keyTxn.eraseKeys, NetworkChangeLevel, afterRestore,
 		keysSubject[*fsmpb.EraseKeys](auditaction.KeyErase)),

@@ -331,6 +331,16 @@ var (
 		"a validator's status of %d bytes")
 )
 
+// These are the reasons for which a retirement cannot be undone.
+var (
+	refuseUnretireDeletedPool = reason2(WrongState, "unretire-deleted-pool", "key pool", "")
+	refuseUnretireEnded       = reason2(WrongState, "unretire-ended", "key status", "")
+	refuseUnretireExported    = reason1(WrongState, "unretire-exported", "key", "")
+	refuseUnretireFrontRun    = reason1(WrongState, "unretire-front-run", "key", "")
+	refuseUnretireOtherReason = reason2(WrongState, "unretire-other-reason", "key reason", "")
+	refuseUnretireUnpaid      = reason1(WrongState, "unretire-unpaid", "key", "")
+)
+
 // These are the reasons for refusals related to pauses.
 var (
 	refuseKeyRunsElsewhere   = reason1(WrongState, "key-runs-elsewhere", "key", "")

@@ -49,6 +49,8 @@ var restoreRules = map[string]restoreRule{
 	tableSuspensions: {rows: merged}, // keepSuspensions
 	tablePersonMarks: {rows: merged}, // keepSuspensions
 
+	tableUndoneImports: {rows: merged}, // noteDiscardedImports
+
 	tableKeys: {madeSafe, map[restorePolicy]string{
 		// rewindKey, carryBlocks, carryErasures, keepOffered, keepMoves
 		fromBackup: "pubkey ordinal index imported " +

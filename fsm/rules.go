@@ -230,4 +230,9 @@ const (
 	feeCapsCanFall rule = DefaultsLevel
 	// The daily limit of exits can count only those of callers other than admins.
 	exitsOfAdminsCountApart rule = DefaultsLevel
+	// The audit record of several exits has the indexes of their validators.
+	exitRecordsNameValidators rule = DefaultsLevel
+	// A restore notes the keys of the backup that stay erased, and every import that it undoes.
+	// Before, it noted only the first imports.
+	restoresNoteAllSecrets rule = DefaultsLevel
 )

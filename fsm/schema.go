@@ -109,6 +109,8 @@ func schema() *memdb.DBSchema {
 		tablePools: poolTable(), tableTerms: termsTable(), tablePoolPods: poolPodTable(),
 		tableOffers: newTable(tableOffers, func(o *fsmpb.Offer) []byte { return offerKey(o.GetPool(), o.GetId()) }),
 
+		tableUndoneImports: newTable(tableUndoneImports, (*fsmpb.UndoneImport).GetPubkey),
+
 		tableLastMoves:    newTable(tableLastMoves, (*fsmpb.LastMove).GetPubkey),
 		tableCountedExits: countedExitTable(),
 

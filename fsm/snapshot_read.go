@@ -211,6 +211,8 @@ func rowOfLaterRecord(rec *fsmpb.Record) (string, any) {
 		return tableLastMoves, r.LastMove
 	case *fsmpb.Record_CountedExit:
 		return tableCountedExits, r.CountedExit
+	case *fsmpb.Record_UndoneImport:
+		return tableUndoneImports, r.UndoneImport
 	case *fsmpb.Record_SubmittedExit:
 		return tableSubmittedExits, r.SubmittedExit
 	case *fsmpb.Record_ObservedCredentials:

@@ -129,6 +129,8 @@ func (v *View) yieldLaterTables(yield func(*fsmpb.Record) bool) bool {
 		return &fsmpb.Record{Record: &fsmpb.Record_SubmittedExit{SubmittedExit: e}}
 	}) && yieldRows(v, tableCredentials, yield, func(c *fsmpb.ObservedCredentials) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_ObservedCredentials{ObservedCredentials: c}}
+	}) && yieldRows(v, tableUndoneImports, yield, func(u *fsmpb.UndoneImport) *fsmpb.Record {
+		return &fsmpb.Record{Record: &fsmpb.Record_UndoneImport{UndoneImport: u}}
 	}) && yieldRows(v, tableSuspensions, yield, func(s *fsmpb.Suspension) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_Suspension{Suspension: s}}
 	}) && yieldRows(v, tablePersonMarks, yield, func(m *fsmpb.PersonMark) *fsmpb.Record {

@@ -102,11 +102,11 @@ func (w *world) retireHeld() {
 	w.try(&fsmpb.RetireKeys{Pubkeys: [][]byte{k.GetPubkey()}, Reason: RetiredOperator, Force: true})
 }
 
-// undoRetirements imports the keys that an operator has retired, and that do not run outside.
+// undoRetirements returns the keys that an operator has retired, and that do not run outside.
 func (w *world) undoRetirements() {
 	for _, k := range w.keys(func(k *fsmpb.Key) bool { return k.GetRetiredReason() == RetiredOperator }) {
 		if !w.runs(k.GetPubkey(), outsider) {
-			w.importKey(k.GetPubkey())
+			w.returnKey(k)
 		}
 	}
 }
@@ -252,7 +252,7 @@ func (w *world) repair() {
 	w.lead()
 	hasLeft := func(k *fsmpb.Key) bool { return isExported(k) || k.GetRetiredReason() == RetiredOperator }
 	for _, k := range w.keys(hasLeft) {
-		w.forbid(!w.importKey(k.GetPubkey()), cannotReturn, "%.4x", k.GetPubkey())
+		w.forbid(!w.returnKey(k), cannotReturn, "%.4x", k.GetPubkey())
 	}
 	for _, r := range slices.Collect(w.view().Requests()) {
 		w.try(&fsmpb.Release{Namespace: "ns", Pod: r.GetPod().GetName()})

@@ -53,7 +53,7 @@ var (
 	BlockPaidElsewhere = declare(Kind{
 		code: "block-paid-elsewhere", severity: "critical", area: "keys",
 		alert: "KeystewardNeedsAttention", runbook: "fees-go-to-another-address",
-		when: "a block of the last hour [paid another address](../validators/duties.md#who-was-paid) than its pool's fee recipient",
+		when: "a block of the last hour [paid another address](../validators/duties.md#who-was-paid) than its pool's fee recipient, or on mainnet the zero address",
 	})
 	BLSDeposits = declare(Kind{
 		code: "bls-deposits", severity: "warning", area: "deposits",
@@ -180,7 +180,7 @@ var (
 	FeeRecipient = declare(Kind{
 		code: "fee-recipient", severity: "critical", area: "keys",
 		alert: "KeystewardNeedsAttention", runbook: "fees-go-to-another-address",
-		when: "within the last 15 minutes, a pod has requested a signature with a [fee recipient](../validators/pools.md#fee-recipient) other than its pool's, and has not used the correct address since",
+		when: "within the last 15 minutes, a pod has requested a signature with a [fee recipient](../validators/pools.md#fee-recipient) other than its pool's, or on mainnet with the zero address, and has not used a correct address since",
 		notes: []string{
 			"A pod of a shared pool has one epoch to correct it.",
 			"For two epochs after the pool's address changes, a wrong fee recipient raises only `signing-failed`.",

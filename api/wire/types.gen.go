@@ -3235,6 +3235,9 @@ type Key struct {
 	// ones. Only the answer for a single key has it.
 	AssumedSource AssumedSource `json:"assumedSource,omitempty,omitzero"`
 
+	// CanUnretire An operator has retired the key, and an admin can undo that.
+	CanUnretire bool `json:"canUnretire,omitempty,omitzero"`
+
 	// CurrentCredentials The validator's withdrawal credentials, as the beacon chain last showed them, or else as its deposit set them. Absent if they are unknown.
 	CurrentCredentials string `json:"currentCredentials,omitempty,omitzero"`
 
@@ -3299,7 +3302,7 @@ type Key struct {
 	// RetiredReason exited, slashed, withdrawn, foreign (third-party deposit), operator, exported, canceled (its deposit was lost, and its terms have changed), or restored (its deposit was lost after a restore).
 	RetiredReason string `json:"retiredReason,omitempty,omitzero"`
 
-	// Returned The key was retired, and imported again.
+	// Returned The key was retired, and has returned.
 	Returned bool `json:"returned,omitempty,omitzero"`
 
 	// State `resting` means that the key is quarantined.
@@ -4468,7 +4471,7 @@ type Proposal struct {
 	At        time.Time `json:"at"`
 	Namespace string    `json:"namespace,omitempty,omitzero"`
 
-	// OwedTo Only in paidElsewhere: the pool's fee recipient.
+	// OwedTo Only in paidElsewhere: the pool's fee recipient. Absent if it has none, and the block paid the zero address.
 	OwedTo string `json:"owedTo,omitempty,omitzero"`
 
 	// PaidBy Only in paidElsewhere, before Gloas: the builder that paid the fees to the other address.
@@ -4630,6 +4633,9 @@ type Restore struct {
 	// Disputes What a restore would have granted, redirected or deleted again, and an operator has yet to decide.
 	Disputes []RestoreChange `json:"disputes,omitempty,omitzero"`
 
+	// ErasedKeys The keys that stay erased, although the backup has their secrets.
+	ErasedKeys []string `json:"erasedKeys,omitempty,omitzero"`
+
 	// FeeRecipients The fee recipient of each pool, empty if it has none. Present while a restore is open that had no later state
 	// of this cluster to compare with.
 	FeeRecipients map[string]string `json:"feeRecipients,omitempty,omitzero"`
@@ -4761,6 +4767,9 @@ type RestoredBackup struct {
 	// DiscardedSeed Fingerprint of the discarded seed, if the backup has another one or none.
 	DiscardedSeed string `json:"discardedSeed,omitempty,omitzero"`
 
+	// ErasedKeys The keys that stay erased, although the backup has their secrets.
+	ErasedKeys *[]string `json:"erasedKeys,omitempty"`
+
 	// Index Raft index of the backup.
 	Index int64 `json:"index"`
 
@@ -4776,6 +4785,9 @@ type RestoredBackup struct {
 	// ReplacedIndex Raft index of the replaced state.
 	ReplacedIndex int64 `json:"replacedIndex"`
 
+	// RetiredAgain Those of `discardedImports` that need no keystore to return, because an admin can undo their retirement.
+	RetiredAgain *[]string `json:"retiredAgain,omitempty"`
+
 	// SubmittedExits The keys whose submitted exits the restored cluster sends until the chain shows them.
 	SubmittedExits *[]string `json:"submittedExits,omitempty"`
 }
@@ -4787,6 +4799,12 @@ type ResumeRequest struct {
 
 	// Targets At least one, and at most 1,000.
 	Targets PauseTargets `json:"targets"`
+}
+
+// RetiredKey defines model for RetiredKey.
+type RetiredKey struct {
+	// Fence Fencing token of the key, so that a late request cannot undo a later retirement.
+	Fence int64 `json:"fence"`
 }
 
 // Retirement defines model for Retirement.
@@ -6437,6 +6455,9 @@ type ExitValidatorJSONRequestBody = ExitRequest
 
 // RetireKeyJSONRequestBody defines body for RetireKey for application/json ContentType.
 type RetireKeyJSONRequestBody = Retirement
+
+// UnretireKeyJSONRequestBody defines body for UnretireKey for application/json ContentType.
+type UnretireKeyJSONRequestBody = RetiredKey
 
 // PutPoolJSONRequestBody defines body for PutPool for application/json ContentType.
 type PutPoolJSONRequestBody = PoolSpec

@@ -101,6 +101,7 @@ var (
 	KeySign           = declare("key.sign", Plain, "Signature refused")
 	KeySignDeposit    = declare("key.sign-deposit", Plain, "Deposit data signed")
 	KeySkip           = declare("key.skip", Plain, "Seed index skipped")
+	KeyUnretire       = declare("key.unretire", Plain, "Retirement undone")
 	KeyWaiveDeposit   = declare("key.waive-deposit", Plain, "Key accepted without a deposit")
 
 	KeysGenerate   = declare("keys.generate", Arrival, "Keys generated")

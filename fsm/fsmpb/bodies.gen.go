@@ -254,6 +254,10 @@ func (x *EraseKeys) asField() isCommand_Body {
 	return &Command_EraseKeys{EraseKeys: x}
 }
 
+func (x *UnretireKey) asField() isCommand_Body {
+	return &Command_UnretireKey{UnretireKey: x}
+}
+
 func (x *PlanStakeChange) asField() isCommand_Body {
 	return &Command_PlanStakeChange{PlanStakeChange: x}
 }

@@ -1053,7 +1053,7 @@ func (x PoolPod_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PoolPod_State.Descriptor instead.
 func (PoolPod_State) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{98, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{100, 0}
 }
 
 // Work says what the pod's signatures have shown. It is recorded from SafeguardLevel on.
@@ -1105,7 +1105,7 @@ func (x PoolPod_Work) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PoolPod_Work.Descriptor instead.
 func (PoolPod_Work) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{98, 1}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{100, 1}
 }
 
 type Proof_Kind int32
@@ -1172,7 +1172,7 @@ func (x Proof_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Proof_Kind.Descriptor instead.
 func (Proof_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{117, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{119, 0}
 }
 
 // What the beacon chain shows after the confirmation for an imported or adopted key.
@@ -1224,7 +1224,7 @@ func (x Proof_Check) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Proof_Check.Descriptor instead.
 func (Proof_Check) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{117, 1}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{119, 1}
 }
 
 type StakeChange_State int32
@@ -1285,7 +1285,7 @@ func (x StakeChange_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StakeChange_State.Descriptor instead.
 func (StakeChange_State) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{134, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{136, 0}
 }
 
 type StakeOperation_Kind int32
@@ -1343,7 +1343,7 @@ func (x StakeOperation_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StakeOperation_Kind.Descriptor instead.
 func (StakeOperation_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{136, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{138, 0}
 }
 
 type ActOnCloud_Action int32
@@ -1401,7 +1401,7 @@ func (x ActOnCloud_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ActOnCloud_Action.Descriptor instead.
 func (ActOnCloud_Action) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{172, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{174, 0}
 }
 
 type CertificateObservation_Kind int32
@@ -1484,7 +1484,7 @@ func (x CertificateObservation_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CertificateObservation_Kind.Descriptor instead.
 func (CertificateObservation_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{177, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{179, 0}
 }
 
 // Batch is one Raft log entry. It has the commands that were waiting at the same time. Each command
@@ -1616,6 +1616,7 @@ type Command struct {
 	//	*Command_ObserveImports
 	//	*Command_WaiveDeposit
 	//	*Command_EraseKeys
+	//	*Command_UnretireKey
 	//	*Command_PlanStakeChange
 	//	*Command_SignStakeChange
 	//	*Command_FinishStakeChange
@@ -2283,6 +2284,15 @@ func (x *Command) GetEraseKeys() *EraseKeys {
 	return nil
 }
 
+func (x *Command) GetUnretireKey() *UnretireKey {
+	if x != nil {
+		if x, ok := x.Body.(*Command_UnretireKey); ok {
+			return x.UnretireKey
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetPlanStakeChange() *PlanStakeChange {
 	if x != nil {
 		if x, ok := x.Body.(*Command_PlanStakeChange); ok {
@@ -2683,6 +2693,10 @@ type Command_EraseKeys struct {
 	EraseKeys *EraseKeys `protobuf:"bytes,143,opt,name=erase_keys,json=eraseKeys,proto3,oneof"`
 }
 
+type Command_UnretireKey struct {
+	UnretireKey *UnretireKey `protobuf:"bytes,144,opt,name=unretire_key,json=unretireKey,proto3,oneof"`
+}
+
 type Command_PlanStakeChange struct {
 	PlanStakeChange *PlanStakeChange `protobuf:"bytes,150,opt,name=plan_stake_change,json=planStakeChange,proto3,oneof"`
 }
@@ -2872,6 +2886,8 @@ func (*Command_ObserveImports) isCommand_Body() {}
 func (*Command_WaiveDeposit) isCommand_Body() {}
 
 func (*Command_EraseKeys) isCommand_Body() {}
+
+func (*Command_UnretireKey) isCommand_Body() {}
 
 func (*Command_PlanStakeChange) isCommand_Body() {}
 
@@ -7172,7 +7188,9 @@ type Erasure struct {
 	Pubkey []byte                 `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
 	WallMs int64                  `protobuf:"varint,2,opt,name=wall_ms,json=wallMs,proto3" json:"wall_ms,omitempty"`
 	// The highest fence at that time. An import after the erasure gives the key a higher one.
-	Fence         uint64 `protobuf:"varint,3,opt,name=fence,proto3" json:"fence,omitempty"`
+	Fence uint64 `protobuf:"varint,3,opt,name=fence,proto3" json:"fence,omitempty"`
+	// The number of the last restore whose backup had the secret. It is set from DefaultsLevel on.
+	Restore       uint64 `protobuf:"varint,4,opt,name=restore,proto3" json:"restore,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7228,6 +7246,122 @@ func (x *Erasure) GetFence() uint64 {
 	return 0
 }
 
+func (x *Erasure) GetRestore() uint64 {
+	if x != nil {
+		return x.Restore
+	}
+	return 0
+}
+
+// UndoneImport says that the last restore has undone the import of a key. Such rows exist from
+// DefaultsLevel on.
+type UndoneImport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Pubkey        []byte                 `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UndoneImport) Reset() {
+	*x = UndoneImport{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[70]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UndoneImport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UndoneImport) ProtoMessage() {}
+
+func (x *UndoneImport) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[70]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UndoneImport.ProtoReflect.Descriptor instead.
+func (*UndoneImport) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{70}
+}
+
+func (x *UndoneImport) GetPubkey() []byte {
+	if x != nil {
+		return x.Pubkey
+	}
+	return nil
+}
+
+// UnretireKey undoes an operator's retirement of a key.
+type UnretireKey struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Pubkey []byte                 `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
+	// The fence of the retired key, so that a late command cannot undo a later retirement.
+	Fence uint64 `protobuf:"varint,2,opt,name=fence,proto3" json:"fence,omitempty"`
+	// The leader can look up deposits, as in ImportKeys.
+	ReadsChain    bool `protobuf:"varint,3,opt,name=reads_chain,json=readsChain,proto3" json:"reads_chain,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnretireKey) Reset() {
+	*x = UnretireKey{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[71]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnretireKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnretireKey) ProtoMessage() {}
+
+func (x *UnretireKey) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[71]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnretireKey.ProtoReflect.Descriptor instead.
+func (*UnretireKey) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{71}
+}
+
+func (x *UnretireKey) GetPubkey() []byte {
+	if x != nil {
+		return x.Pubkey
+	}
+	return nil
+}
+
+func (x *UnretireKey) GetFence() uint64 {
+	if x != nil {
+		return x.Fence
+	}
+	return 0
+}
+
+func (x *UnretireKey) GetReadsChain() bool {
+	if x != nil {
+		return x.ReadsChain
+	}
+	return false
+}
+
 // RetireKeys takes keys out of use, even if a pod holds them. If one key is refused, none is
 // retired.
 type RetireKeys struct {
@@ -7246,7 +7380,7 @@ type RetireKeys struct {
 
 func (x *RetireKeys) Reset() {
 	*x = RetireKeys{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[70]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7258,7 +7392,7 @@ func (x *RetireKeys) String() string {
 func (*RetireKeys) ProtoMessage() {}
 
 func (x *RetireKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[70]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7271,7 +7405,7 @@ func (x *RetireKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKeys.ProtoReflect.Descriptor instead.
 func (*RetireKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{70}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RetireKeys) GetPubkeys() [][]byte {
@@ -7312,7 +7446,7 @@ type ObserveValidators struct {
 
 func (x *ObserveValidators) Reset() {
 	*x = ObserveValidators{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[71]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7324,7 +7458,7 @@ func (x *ObserveValidators) String() string {
 func (*ObserveValidators) ProtoMessage() {}
 
 func (x *ObserveValidators) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[71]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7337,7 +7471,7 @@ func (x *ObserveValidators) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveValidators.ProtoReflect.Descriptor instead.
 func (*ObserveValidators) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{71}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ObserveValidators) GetValidators() []*Validator {
@@ -7364,7 +7498,7 @@ type Validator struct {
 
 func (x *Validator) Reset() {
 	*x = Validator{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[72]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7376,7 +7510,7 @@ func (x *Validator) String() string {
 func (*Validator) ProtoMessage() {}
 
 func (x *Validator) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[72]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7389,7 +7523,7 @@ func (x *Validator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Validator.ProtoReflect.Descriptor instead.
 func (*Validator) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{72}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Validator) GetPubkey() []byte {
@@ -7444,7 +7578,7 @@ type AdoptKeys struct {
 
 func (x *AdoptKeys) Reset() {
 	*x = AdoptKeys{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[73]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7456,7 +7590,7 @@ func (x *AdoptKeys) String() string {
 func (*AdoptKeys) ProtoMessage() {}
 
 func (x *AdoptKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[73]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7469,7 +7603,7 @@ func (x *AdoptKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptKeys.ProtoReflect.Descriptor instead.
 func (*AdoptKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{73}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *AdoptKeys) GetFirstIndex() uint64 {
@@ -7504,7 +7638,7 @@ type FoundKey struct {
 
 func (x *FoundKey) Reset() {
 	*x = FoundKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[74]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7516,7 +7650,7 @@ func (x *FoundKey) String() string {
 func (*FoundKey) ProtoMessage() {}
 
 func (x *FoundKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[74]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7529,7 +7663,7 @@ func (x *FoundKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundKey.ProtoReflect.Descriptor instead.
 func (*FoundKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{74}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *FoundKey) GetPubkey() []byte {
@@ -7564,7 +7698,7 @@ type AdoptMoreKeys struct {
 
 func (x *AdoptMoreKeys) Reset() {
 	*x = AdoptMoreKeys{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[75]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7576,7 +7710,7 @@ func (x *AdoptMoreKeys) String() string {
 func (*AdoptMoreKeys) ProtoMessage() {}
 
 func (x *AdoptMoreKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[75]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7589,7 +7723,7 @@ func (x *AdoptMoreKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptMoreKeys.ProtoReflect.Descriptor instead.
 func (*AdoptMoreKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{75}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *AdoptMoreKeys) GetFound() []*FoundKey {
@@ -7613,7 +7747,7 @@ type StageRestore struct {
 
 func (x *StageRestore) Reset() {
 	*x = StageRestore{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[76]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7625,7 +7759,7 @@ func (x *StageRestore) String() string {
 func (*StageRestore) ProtoMessage() {}
 
 func (x *StageRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[76]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7638,7 +7772,7 @@ func (x *StageRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageRestore.ProtoReflect.Descriptor instead.
 func (*StageRestore) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{76}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *StageRestore) GetRestoreId() string {
@@ -7672,7 +7806,7 @@ type AbandonRestore struct {
 
 func (x *AbandonRestore) Reset() {
 	*x = AbandonRestore{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[77]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7684,7 +7818,7 @@ func (x *AbandonRestore) String() string {
 func (*AbandonRestore) ProtoMessage() {}
 
 func (x *AbandonRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[77]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7697,7 +7831,7 @@ func (x *AbandonRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRestore.ProtoReflect.Descriptor instead.
 func (*AbandonRestore) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{77}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *AbandonRestore) GetRestoreId() string {
@@ -7733,7 +7867,7 @@ type FinishRestore struct {
 
 func (x *FinishRestore) Reset() {
 	*x = FinishRestore{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[78]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7745,7 +7879,7 @@ func (x *FinishRestore) String() string {
 func (*FinishRestore) ProtoMessage() {}
 
 func (x *FinishRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[78]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7758,7 +7892,7 @@ func (x *FinishRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishRestore.ProtoReflect.Descriptor instead.
 func (*FinishRestore) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{78}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *FinishRestore) GetRestoreId() string {
@@ -7849,7 +7983,7 @@ type ConfirmRestore struct {
 
 func (x *ConfirmRestore) Reset() {
 	*x = ConfirmRestore{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[79]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7861,7 +7995,7 @@ func (x *ConfirmRestore) String() string {
 func (*ConfirmRestore) ProtoMessage() {}
 
 func (x *ConfirmRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[79]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7874,7 +8008,7 @@ func (x *ConfirmRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmRestore.ProtoReflect.Descriptor instead.
 func (*ConfirmRestore) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{79}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ConfirmRestore) GetNumber() uint64 {
@@ -7941,7 +8075,7 @@ type SettleAccount struct {
 
 func (x *SettleAccount) Reset() {
 	*x = SettleAccount{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[80]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7953,7 +8087,7 @@ func (x *SettleAccount) String() string {
 func (*SettleAccount) ProtoMessage() {}
 
 func (x *SettleAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[80]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7966,7 +8100,7 @@ func (x *SettleAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleAccount.ProtoReflect.Descriptor instead.
 func (*SettleAccount) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{80}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *SettleAccount) GetChainId() uint64 {
@@ -8007,7 +8141,7 @@ type SeeFinal struct {
 
 func (x *SeeFinal) Reset() {
 	*x = SeeFinal{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[81]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8019,7 +8153,7 @@ func (x *SeeFinal) String() string {
 func (*SeeFinal) ProtoMessage() {}
 
 func (x *SeeFinal) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[81]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8032,7 +8166,7 @@ func (x *SeeFinal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeeFinal.ProtoReflect.Descriptor instead.
 func (*SeeFinal) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{81}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *SeeFinal) GetBlock() *FinalBlock {
@@ -8079,6 +8213,7 @@ type Record struct {
 	//	*Record_SubmittedExit
 	//	*Record_ObservedCredentials
 	//	*Record_Erasure
+	//	*Record_UndoneImport
 	Record        isRecord_Record `protobuf_oneof:"record"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -8086,7 +8221,7 @@ type Record struct {
 
 func (x *Record) Reset() {
 	*x = Record{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[82]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8098,7 +8233,7 @@ func (x *Record) String() string {
 func (*Record) ProtoMessage() {}
 
 func (x *Record) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[82]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8111,7 +8246,7 @@ func (x *Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Record.ProtoReflect.Descriptor instead.
 func (*Record) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{82}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Record) GetRecord() isRecord_Record {
@@ -8409,6 +8544,15 @@ func (x *Record) GetErasure() *Erasure {
 	return nil
 }
 
+func (x *Record) GetUndoneImport() *UndoneImport {
+	if x != nil {
+		if x, ok := x.Record.(*Record_UndoneImport); ok {
+			return x.UndoneImport
+		}
+	}
+	return nil
+}
+
 type isRecord_Record interface {
 	isRecord_Record()
 }
@@ -8541,6 +8685,10 @@ type Record_Erasure struct {
 	Erasure *Erasure `protobuf:"bytes,89,opt,name=erasure,proto3,oneof"`
 }
 
+type Record_UndoneImport struct {
+	UndoneImport *UndoneImport `protobuf:"bytes,144,opt,name=undone_import,json=undoneImport,proto3,oneof"`
+}
+
 func (*Record_Header) isRecord_Record() {}
 
 func (*Record_Meta) isRecord_Record() {}
@@ -8605,6 +8753,8 @@ func (*Record_ObservedCredentials) isRecord_Record() {}
 
 func (*Record_Erasure) isRecord_Record() {}
 
+func (*Record_UndoneImport) isRecord_Record() {}
+
 type Header struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Format        uint32                 `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"`
@@ -8614,7 +8764,7 @@ type Header struct {
 
 func (x *Header) Reset() {
 	*x = Header{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[83]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8626,7 +8776,7 @@ func (x *Header) String() string {
 func (*Header) ProtoMessage() {}
 
 func (x *Header) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[83]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8639,7 +8789,7 @@ func (x *Header) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Header.ProtoReflect.Descriptor instead.
 func (*Header) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{83}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Header) GetFormat() uint32 {
@@ -8660,7 +8810,7 @@ type Trailer struct {
 
 func (x *Trailer) Reset() {
 	*x = Trailer{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[84]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8672,7 +8822,7 @@ func (x *Trailer) String() string {
 func (*Trailer) ProtoMessage() {}
 
 func (x *Trailer) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[84]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8685,7 +8835,7 @@ func (x *Trailer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trailer.ProtoReflect.Descriptor instead.
 func (*Trailer) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{84}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Trailer) GetRecords() uint64 {
@@ -8786,7 +8936,7 @@ type Meta struct {
 
 func (x *Meta) Reset() {
 	*x = Meta{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[85]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8798,7 +8948,7 @@ func (x *Meta) String() string {
 func (*Meta) ProtoMessage() {}
 
 func (x *Meta) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[85]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8811,7 +8961,7 @@ func (x *Meta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Meta.ProtoReflect.Descriptor instead.
 func (*Meta) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{85}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Meta) GetClusterId() string {
@@ -9106,7 +9256,7 @@ type Offers struct {
 
 func (x *Offers) Reset() {
 	*x = Offers{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[86]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9118,7 +9268,7 @@ func (x *Offers) String() string {
 func (*Offers) ProtoMessage() {}
 
 func (x *Offers) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[86]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9131,7 +9281,7 @@ func (x *Offers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offers.ProtoReflect.Descriptor instead.
 func (*Offers) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{86}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Offers) GetUsed() uint64 {
@@ -9200,7 +9350,7 @@ type Pool struct {
 
 func (x *Pool) Reset() {
 	*x = Pool{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[87]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9212,7 +9362,7 @@ func (x *Pool) String() string {
 func (*Pool) ProtoMessage() {}
 
 func (x *Pool) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[87]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9225,7 +9375,7 @@ func (x *Pool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pool.ProtoReflect.Descriptor instead.
 func (*Pool) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{87}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Pool) GetId() uint32 {
@@ -9313,7 +9463,7 @@ type DisputedPool struct {
 
 func (x *DisputedPool) Reset() {
 	*x = DisputedPool{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[88]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9325,7 +9475,7 @@ func (x *DisputedPool) String() string {
 func (*DisputedPool) ProtoMessage() {}
 
 func (x *DisputedPool) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[88]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9338,7 +9488,7 @@ func (x *DisputedPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisputedPool.ProtoReflect.Descriptor instead.
 func (*DisputedPool) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{88}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *DisputedPool) GetBackup() *PoolSettings {
@@ -9384,7 +9534,7 @@ type LastMove struct {
 
 func (x *LastMove) Reset() {
 	*x = LastMove{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[89]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9396,7 +9546,7 @@ func (x *LastMove) String() string {
 func (*LastMove) ProtoMessage() {}
 
 func (x *LastMove) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[89]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9409,7 +9559,7 @@ func (x *LastMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LastMove.ProtoReflect.Descriptor instead.
 func (*LastMove) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{89}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *LastMove) GetPubkey() []byte {
@@ -9450,7 +9600,7 @@ type CountedExit struct {
 
 func (x *CountedExit) Reset() {
 	*x = CountedExit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[90]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9462,7 +9612,7 @@ func (x *CountedExit) String() string {
 func (*CountedExit) ProtoMessage() {}
 
 func (x *CountedExit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[90]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9475,7 +9625,7 @@ func (x *CountedExit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountedExit.ProtoReflect.Descriptor instead.
 func (*CountedExit) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{90}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *CountedExit) GetPubkey() []byte {
@@ -9523,7 +9673,7 @@ type SubmittedExit struct {
 
 func (x *SubmittedExit) Reset() {
 	*x = SubmittedExit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[91]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9535,7 +9685,7 @@ func (x *SubmittedExit) String() string {
 func (*SubmittedExit) ProtoMessage() {}
 
 func (x *SubmittedExit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[91]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9548,7 +9698,7 @@ func (x *SubmittedExit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmittedExit.ProtoReflect.Descriptor instead.
 func (*SubmittedExit) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{91}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *SubmittedExit) GetPubkey() []byte {
@@ -9592,7 +9742,7 @@ type ObservedCredentials struct {
 
 func (x *ObservedCredentials) Reset() {
 	*x = ObservedCredentials{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[92]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9604,7 +9754,7 @@ func (x *ObservedCredentials) String() string {
 func (*ObservedCredentials) ProtoMessage() {}
 
 func (x *ObservedCredentials) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[92]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9617,7 +9767,7 @@ func (x *ObservedCredentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObservedCredentials.ProtoReflect.Descriptor instead.
 func (*ObservedCredentials) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{92}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ObservedCredentials) GetPubkey() []byte {
@@ -9668,7 +9818,7 @@ type PoolSettings struct {
 
 func (x *PoolSettings) Reset() {
 	*x = PoolSettings{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[93]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9680,7 +9830,7 @@ func (x *PoolSettings) String() string {
 func (*PoolSettings) ProtoMessage() {}
 
 func (x *PoolSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[93]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9693,7 +9843,7 @@ func (x *PoolSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolSettings.ProtoReflect.Descriptor instead.
 func (*PoolSettings) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{93}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *PoolSettings) GetNamespaces() []string {
@@ -9815,7 +9965,7 @@ type Bidding struct {
 
 func (x *Bidding) Reset() {
 	*x = Bidding{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[94]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9827,7 +9977,7 @@ func (x *Bidding) String() string {
 func (*Bidding) ProtoMessage() {}
 
 func (x *Bidding) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[94]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9840,7 +9990,7 @@ func (x *Bidding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bidding.ProtoReflect.Descriptor instead.
 func (*Bidding) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{94}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Bidding) GetBuilders() []*Builder {
@@ -9879,7 +10029,7 @@ type Builder struct {
 
 func (x *Builder) Reset() {
 	*x = Builder{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9891,7 +10041,7 @@ func (x *Builder) String() string {
 func (*Builder) ProtoMessage() {}
 
 func (x *Builder) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9904,7 +10054,7 @@ func (x *Builder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Builder.ProtoReflect.Descriptor instead.
 func (*Builder) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{95}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *Builder) GetUrl() string {
@@ -9950,7 +10100,7 @@ type DepositTerms struct {
 
 func (x *DepositTerms) Reset() {
 	*x = DepositTerms{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9962,7 +10112,7 @@ func (x *DepositTerms) String() string {
 func (*DepositTerms) ProtoMessage() {}
 
 func (x *DepositTerms) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9975,7 +10125,7 @@ func (x *DepositTerms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DepositTerms.ProtoReflect.Descriptor instead.
 func (*DepositTerms) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{96}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *DepositTerms) GetId() uint32 {
@@ -10020,7 +10170,7 @@ type Offer struct {
 
 func (x *Offer) Reset() {
 	*x = Offer{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10032,7 +10182,7 @@ func (x *Offer) String() string {
 func (*Offer) ProtoMessage() {}
 
 func (x *Offer) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10045,7 +10195,7 @@ func (x *Offer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer.ProtoReflect.Descriptor instead.
 func (*Offer) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{97}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Offer) GetPool() uint32 {
@@ -10104,7 +10254,7 @@ type PoolPod struct {
 
 func (x *PoolPod) Reset() {
 	*x = PoolPod{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10116,7 +10266,7 @@ func (x *PoolPod) String() string {
 func (*PoolPod) ProtoMessage() {}
 
 func (x *PoolPod) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10129,7 +10279,7 @@ func (x *PoolPod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolPod.ProtoReflect.Descriptor instead.
 func (*PoolPod) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{98}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *PoolPod) GetPool() uint32 {
@@ -10257,7 +10407,7 @@ type Restore struct {
 
 func (x *Restore) Reset() {
 	*x = Restore{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10269,7 +10419,7 @@ func (x *Restore) String() string {
 func (*Restore) ProtoMessage() {}
 
 func (x *Restore) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10282,7 +10432,7 @@ func (x *Restore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restore.ProtoReflect.Descriptor instead.
 func (*Restore) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{99}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *Restore) GetNumber() uint64 {
@@ -10515,7 +10665,7 @@ type Choice struct {
 
 func (x *Choice) Reset() {
 	*x = Choice{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10527,7 +10677,7 @@ func (x *Choice) String() string {
 func (*Choice) ProtoMessage() {}
 
 func (x *Choice) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10540,7 +10690,7 @@ func (x *Choice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Choice.ProtoReflect.Descriptor instead.
 func (*Choice) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{100}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Choice) GetTopic() string {
@@ -10575,7 +10725,7 @@ type IndexRange struct {
 
 func (x *IndexRange) Reset() {
 	*x = IndexRange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10587,7 +10737,7 @@ func (x *IndexRange) String() string {
 func (*IndexRange) ProtoMessage() {}
 
 func (x *IndexRange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10600,7 +10750,7 @@ func (x *IndexRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IndexRange.ProtoReflect.Descriptor instead.
 func (*IndexRange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{101}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *IndexRange) GetFrom() uint64 {
@@ -10629,7 +10779,7 @@ type AllowReplacements struct {
 
 func (x *AllowReplacements) Reset() {
 	*x = AllowReplacements{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10641,7 +10791,7 @@ func (x *AllowReplacements) String() string {
 func (*AllowReplacements) ProtoMessage() {}
 
 func (x *AllowReplacements) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10654,7 +10804,7 @@ func (x *AllowReplacements) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowReplacements.ProtoReflect.Descriptor instead.
 func (*AllowReplacements) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{102}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *AllowReplacements) GetNumber() uint64 {
@@ -10676,7 +10826,7 @@ type Staging struct {
 
 func (x *Staging) Reset() {
 	*x = Staging{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10688,7 +10838,7 @@ func (x *Staging) String() string {
 func (*Staging) ProtoMessage() {}
 
 func (x *Staging) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10701,7 +10851,7 @@ func (x *Staging) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Staging.ProtoReflect.Descriptor instead.
 func (*Staging) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{103}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *Staging) GetRestoreId() string {
@@ -10736,7 +10886,7 @@ type Staged struct {
 
 func (x *Staged) Reset() {
 	*x = Staged{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10748,7 +10898,7 @@ func (x *Staged) String() string {
 func (*Staged) ProtoMessage() {}
 
 func (x *Staged) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10761,7 +10911,7 @@ func (x *Staged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Staged.ProtoReflect.Descriptor instead.
 func (*Staged) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{104}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *Staged) GetSequence() uint32 {
@@ -10800,7 +10950,7 @@ type SealState struct {
 
 func (x *SealState) Reset() {
 	*x = SealState{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10812,7 +10962,7 @@ func (x *SealState) String() string {
 func (*SealState) ProtoMessage() {}
 
 func (x *SealState) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10825,7 +10975,7 @@ func (x *SealState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealState.ProtoReflect.Descriptor instead.
 func (*SealState) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{105}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *SealState) GetRevision() uint64 {
@@ -10891,7 +11041,7 @@ type DataKeyUse struct {
 
 func (x *DataKeyUse) Reset() {
 	*x = DataKeyUse{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10903,7 +11053,7 @@ func (x *DataKeyUse) String() string {
 func (*DataKeyUse) ProtoMessage() {}
 
 func (x *DataKeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10916,7 +11066,7 @@ func (x *DataKeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataKeyUse.ProtoReflect.Descriptor instead.
 func (*DataKeyUse) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{106}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *DataKeyUse) GetVersion() uint32 {
@@ -10964,7 +11114,7 @@ type SeedSearch struct {
 
 func (x *SeedSearch) Reset() {
 	*x = SeedSearch{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10976,7 +11126,7 @@ func (x *SeedSearch) String() string {
 func (*SeedSearch) ProtoMessage() {}
 
 func (x *SeedSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10989,7 +11139,7 @@ func (x *SeedSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedSearch.ProtoReflect.Descriptor instead.
 func (*SeedSearch) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{107}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *SeedSearch) GetChainId() uint64 {
@@ -11061,7 +11211,7 @@ type FinalBlock struct {
 
 func (x *FinalBlock) Reset() {
 	*x = FinalBlock{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11073,7 +11223,7 @@ func (x *FinalBlock) String() string {
 func (*FinalBlock) ProtoMessage() {}
 
 func (x *FinalBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11086,7 +11236,7 @@ func (x *FinalBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinalBlock.ProtoReflect.Descriptor instead.
 func (*FinalBlock) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{108}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *FinalBlock) GetChainId() uint64 {
@@ -11130,7 +11280,7 @@ type Stake struct {
 
 func (x *Stake) Reset() {
 	*x = Stake{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11142,7 +11292,7 @@ func (x *Stake) String() string {
 func (*Stake) ProtoMessage() {}
 
 func (x *Stake) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11155,7 +11305,7 @@ func (x *Stake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stake.ProtoReflect.Descriptor instead.
 func (*Stake) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{109}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *Stake) GetTxHash() []byte {
@@ -11203,7 +11353,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11215,7 +11365,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11228,7 +11378,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{110}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *Member) GetNodeId() string {
@@ -11286,7 +11436,7 @@ type KeyEncryptionKey struct {
 
 func (x *KeyEncryptionKey) Reset() {
 	*x = KeyEncryptionKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11298,7 +11448,7 @@ func (x *KeyEncryptionKey) String() string {
 func (*KeyEncryptionKey) ProtoMessage() {}
 
 func (x *KeyEncryptionKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11311,7 +11461,7 @@ func (x *KeyEncryptionKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyEncryptionKey.ProtoReflect.Descriptor instead.
 func (*KeyEncryptionKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{111}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *KeyEncryptionKey) GetId() string {
@@ -11344,7 +11494,7 @@ type Secret struct {
 
 func (x *Secret) Reset() {
 	*x = Secret{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11356,7 +11506,7 @@ func (x *Secret) String() string {
 func (*Secret) ProtoMessage() {}
 
 func (x *Secret) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11369,7 +11519,7 @@ func (x *Secret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secret.ProtoReflect.Descriptor instead.
 func (*Secret) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{112}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Secret) GetName() string {
@@ -11435,7 +11585,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[113]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11447,7 +11597,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[113]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11460,7 +11610,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{113}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *Token) GetId() string {
@@ -11593,7 +11743,7 @@ type Pod struct {
 
 func (x *Pod) Reset() {
 	*x = Pod{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[114]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11605,7 +11755,7 @@ func (x *Pod) String() string {
 func (*Pod) ProtoMessage() {}
 
 func (x *Pod) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[114]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11618,7 +11768,7 @@ func (x *Pod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pod.ProtoReflect.Descriptor instead.
 func (*Pod) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{114}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *Pod) GetNamespace() string {
@@ -11660,7 +11810,7 @@ type Key struct {
 	// without an allocation, or will be once its deposit is final, until the restore is confirmed and
 	// the wait after that is over.
 	Restored bool `protobuf:"varint,40,opt,name=restored,proto3" json:"restored,omitempty"`
-	// The key was retired, and imported again.
+	// The key was retired, and has returned.
 	Returned bool `protobuf:"varint,45,opt,name=returned,proto3" json:"returned,omitempty"`
 	// A Pause names this key. The flag is maintained from SafeguardLevel on, and the indexes of free
 	// keys depend on it.
@@ -11723,7 +11873,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[115]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11735,7 +11885,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[115]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11748,7 +11898,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{115}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *Key) GetPubkey() []byte {
@@ -11957,7 +12107,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[116]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11969,7 +12119,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[116]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11982,7 +12132,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{116}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *Request) GetPod() *Pod {
@@ -12084,7 +12234,7 @@ type Proof struct {
 
 func (x *Proof) Reset() {
 	*x = Proof{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[117]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12096,7 +12246,7 @@ func (x *Proof) String() string {
 func (*Proof) ProtoMessage() {}
 
 func (x *Proof) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[117]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12109,7 +12259,7 @@ func (x *Proof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proof.ProtoReflect.Descriptor instead.
 func (*Proof) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{117}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *Proof) GetKind() Proof_Kind {
@@ -12211,7 +12361,7 @@ type Allocation struct {
 
 func (x *Allocation) Reset() {
 	*x = Allocation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[118]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12223,7 +12373,7 @@ func (x *Allocation) String() string {
 func (*Allocation) ProtoMessage() {}
 
 func (x *Allocation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[118]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12236,7 +12386,7 @@ func (x *Allocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Allocation.ProtoReflect.Descriptor instead.
 func (*Allocation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{118}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *Allocation) GetPod() *Pod {
@@ -12386,7 +12536,7 @@ type SigningHistory struct {
 
 func (x *SigningHistory) Reset() {
 	*x = SigningHistory{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[119]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12398,7 +12548,7 @@ func (x *SigningHistory) String() string {
 func (*SigningHistory) ProtoMessage() {}
 
 func (x *SigningHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[119]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12411,7 +12561,7 @@ func (x *SigningHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SigningHistory.ProtoReflect.Descriptor instead.
 func (*SigningHistory) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{119}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *SigningHistory) GetPubkey() []byte {
@@ -12482,7 +12632,7 @@ type SourceBound struct {
 
 func (x *SourceBound) Reset() {
 	*x = SourceBound{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[120]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12494,7 +12644,7 @@ func (x *SourceBound) String() string {
 func (*SourceBound) ProtoMessage() {}
 
 func (x *SourceBound) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[120]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12507,7 +12657,7 @@ func (x *SourceBound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourceBound.ProtoReflect.Descriptor instead.
 func (*SourceBound) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{120}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *SourceBound) GetJustifiedEpoch() uint64 {
@@ -12536,7 +12686,7 @@ type SignedBlock struct {
 
 func (x *SignedBlock) Reset() {
 	*x = SignedBlock{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[121]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12548,7 +12698,7 @@ func (x *SignedBlock) String() string {
 func (*SignedBlock) ProtoMessage() {}
 
 func (x *SignedBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[121]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12561,7 +12711,7 @@ func (x *SignedBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignedBlock.ProtoReflect.Descriptor instead.
 func (*SignedBlock) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{121}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *SignedBlock) GetSlot() uint64 {
@@ -12591,7 +12741,7 @@ type SignedAttestation struct {
 
 func (x *SignedAttestation) Reset() {
 	*x = SignedAttestation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[122]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12603,7 +12753,7 @@ func (x *SignedAttestation) String() string {
 func (*SignedAttestation) ProtoMessage() {}
 
 func (x *SignedAttestation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[122]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12616,7 +12766,7 @@ func (x *SignedAttestation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignedAttestation.ProtoReflect.Descriptor instead.
 func (*SignedAttestation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{122}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *SignedAttestation) GetSource() uint64 {
@@ -12653,7 +12803,7 @@ type SigningRefusal struct {
 
 func (x *SigningRefusal) Reset() {
 	*x = SigningRefusal{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[123]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12665,7 +12815,7 @@ func (x *SigningRefusal) String() string {
 func (*SigningRefusal) ProtoMessage() {}
 
 func (x *SigningRefusal) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[123]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12678,7 +12828,7 @@ func (x *SigningRefusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SigningRefusal.ProtoReflect.Descriptor instead.
 func (*SigningRefusal) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{123}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *SigningRefusal) GetSeq() uint64 {
@@ -12714,7 +12864,7 @@ type RemotePod struct {
 
 func (x *RemotePod) Reset() {
 	*x = RemotePod{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[124]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12726,7 +12876,7 @@ func (x *RemotePod) String() string {
 func (*RemotePod) ProtoMessage() {}
 
 func (x *RemotePod) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[124]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12739,7 +12889,7 @@ func (x *RemotePod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemotePod.ProtoReflect.Descriptor instead.
 func (*RemotePod) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{124}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *RemotePod) GetSeq() uint64 {
@@ -12799,7 +12949,7 @@ type Deposit struct {
 
 func (x *Deposit) Reset() {
 	*x = Deposit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[125]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12811,7 +12961,7 @@ func (x *Deposit) String() string {
 func (*Deposit) ProtoMessage() {}
 
 func (x *Deposit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[125]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12824,7 +12974,7 @@ func (x *Deposit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deposit.ProtoReflect.Descriptor instead.
 func (*Deposit) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{125}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *Deposit) GetPubkey() []byte {
@@ -12993,7 +13143,7 @@ type Attempt struct {
 
 func (x *Attempt) Reset() {
 	*x = Attempt{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[126]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13005,7 +13155,7 @@ func (x *Attempt) String() string {
 func (*Attempt) ProtoMessage() {}
 
 func (x *Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[126]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13018,7 +13168,7 @@ func (x *Attempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempt.ProtoReflect.Descriptor instead.
 func (*Attempt) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{126}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *Attempt) GetNonce() uint64 {
@@ -13083,7 +13233,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[127]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13095,7 +13245,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[127]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13108,7 +13258,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{127}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *Loss) GetNonce() uint64 {
@@ -13175,7 +13325,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[128]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13187,7 +13337,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[128]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13200,7 +13350,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{128}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *Account) GetChainId() uint64 {
@@ -13284,7 +13434,7 @@ type NonceRange struct {
 
 func (x *NonceRange) Reset() {
 	*x = NonceRange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[129]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13296,7 +13446,7 @@ func (x *NonceRange) String() string {
 func (*NonceRange) ProtoMessage() {}
 
 func (x *NonceRange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[129]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13309,7 +13459,7 @@ func (x *NonceRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NonceRange.ProtoReflect.Descriptor instead.
 func (*NonceRange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{129}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *NonceRange) GetFirst() uint64 {
@@ -13339,7 +13489,7 @@ type Stop struct {
 
 func (x *Stop) Reset() {
 	*x = Stop{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[130]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13351,7 +13501,7 @@ func (x *Stop) String() string {
 func (*Stop) ProtoMessage() {}
 
 func (x *Stop) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[130]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13364,7 +13514,7 @@ func (x *Stop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stop.ProtoReflect.Descriptor instead.
 func (*Stop) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{130}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *Stop) GetReason() string {
@@ -13402,7 +13552,7 @@ type DepositStatus struct {
 
 func (x *DepositStatus) Reset() {
 	*x = DepositStatus{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[131]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13414,7 +13564,7 @@ func (x *DepositStatus) String() string {
 func (*DepositStatus) ProtoMessage() {}
 
 func (x *DepositStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[131]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13427,7 +13577,7 @@ func (x *DepositStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DepositStatus.ProtoReflect.Descriptor instead.
 func (*DepositStatus) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{131}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *DepositStatus) GetCode() string {
@@ -13495,7 +13645,7 @@ type Funds struct {
 
 func (x *Funds) Reset() {
 	*x = Funds{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[132]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13507,7 +13657,7 @@ func (x *Funds) String() string {
 func (*Funds) ProtoMessage() {}
 
 func (x *Funds) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[132]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13520,7 +13670,7 @@ func (x *Funds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Funds.ProtoReflect.Descriptor instead.
 func (*Funds) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{132}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *Funds) GetChainId() uint64 {
@@ -13633,7 +13783,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[133]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13645,7 +13795,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[133]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13658,7 +13808,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{133}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *Audit) GetSeq() uint64 {
@@ -13777,7 +13927,7 @@ type StakeChange struct {
 
 func (x *StakeChange) Reset() {
 	*x = StakeChange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[134]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13789,7 +13939,7 @@ func (x *StakeChange) String() string {
 func (*StakeChange) ProtoMessage() {}
 
 func (x *StakeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[134]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13802,7 +13952,7 @@ func (x *StakeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StakeChange.ProtoReflect.Descriptor instead.
 func (*StakeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{134}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *StakeChange) GetId() string {
@@ -13916,7 +14066,7 @@ type PendingWithdrawals struct {
 
 func (x *PendingWithdrawals) Reset() {
 	*x = PendingWithdrawals{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[135]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13928,7 +14078,7 @@ func (x *PendingWithdrawals) String() string {
 func (*PendingWithdrawals) ProtoMessage() {}
 
 func (x *PendingWithdrawals) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[135]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13941,7 +14091,7 @@ func (x *PendingWithdrawals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingWithdrawals.ProtoReflect.Descriptor instead.
 func (*PendingWithdrawals) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{135}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *PendingWithdrawals) GetGwei() uint64 {
@@ -13972,7 +14122,7 @@ type StakeOperation struct {
 
 func (x *StakeOperation) Reset() {
 	*x = StakeOperation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[136]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13984,7 +14134,7 @@ func (x *StakeOperation) String() string {
 func (*StakeOperation) ProtoMessage() {}
 
 func (x *StakeOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[136]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13997,7 +14147,7 @@ func (x *StakeOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StakeOperation.ProtoReflect.Descriptor instead.
 func (*StakeOperation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{136}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *StakeOperation) GetKind() StakeOperation_Kind {
@@ -14047,7 +14197,7 @@ type PlanStakeChange struct {
 
 func (x *PlanStakeChange) Reset() {
 	*x = PlanStakeChange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[137]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14059,7 +14209,7 @@ func (x *PlanStakeChange) String() string {
 func (*PlanStakeChange) ProtoMessage() {}
 
 func (x *PlanStakeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[137]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14072,7 +14222,7 @@ func (x *PlanStakeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanStakeChange.ProtoReflect.Descriptor instead.
 func (*PlanStakeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{137}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *PlanStakeChange) GetId() string {
@@ -14135,7 +14285,7 @@ type SignStakeChange struct {
 
 func (x *SignStakeChange) Reset() {
 	*x = SignStakeChange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[138]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14147,7 +14297,7 @@ func (x *SignStakeChange) String() string {
 func (*SignStakeChange) ProtoMessage() {}
 
 func (x *SignStakeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[138]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14160,7 +14310,7 @@ func (x *SignStakeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignStakeChange.ProtoReflect.Descriptor instead.
 func (*SignStakeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{138}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *SignStakeChange) GetId() string {
@@ -14195,7 +14345,7 @@ type FinishStakeChange struct {
 
 func (x *FinishStakeChange) Reset() {
 	*x = FinishStakeChange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[139]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14207,7 +14357,7 @@ func (x *FinishStakeChange) String() string {
 func (*FinishStakeChange) ProtoMessage() {}
 
 func (x *FinishStakeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[139]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14220,7 +14370,7 @@ func (x *FinishStakeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishStakeChange.ProtoReflect.Descriptor instead.
 func (*FinishStakeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{139}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *FinishStakeChange) GetId() string {
@@ -14285,7 +14435,7 @@ type Metadata struct {
 
 func (x *Metadata) Reset() {
 	*x = Metadata{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[140]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14297,7 +14447,7 @@ func (x *Metadata) String() string {
 func (*Metadata) ProtoMessage() {}
 
 func (x *Metadata) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[140]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14310,7 +14460,7 @@ func (x *Metadata) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Metadata.ProtoReflect.Descriptor instead.
 func (*Metadata) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{140}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *Metadata) GetName() string {
@@ -14369,7 +14519,7 @@ type Object struct {
 
 func (x *Object) Reset() {
 	*x = Object{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[141]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14381,7 +14531,7 @@ func (x *Object) String() string {
 func (*Object) ProtoMessage() {}
 
 func (x *Object) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[141]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14394,7 +14544,7 @@ func (x *Object) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Object.ProtoReflect.Descriptor instead.
 func (*Object) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{141}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *Object) GetKind() isObject_Kind {
@@ -14611,7 +14761,7 @@ type Project struct {
 
 func (x *Project) Reset() {
 	*x = Project{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[142]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14623,7 +14773,7 @@ func (x *Project) String() string {
 func (*Project) ProtoMessage() {}
 
 func (x *Project) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[142]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14636,7 +14786,7 @@ func (x *Project) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Project.ProtoReflect.Descriptor instead.
 func (*Project) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{142}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *Project) GetMetadata() *Metadata {
@@ -14657,7 +14807,7 @@ type ClusterProvider struct {
 
 func (x *ClusterProvider) Reset() {
 	*x = ClusterProvider{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[143]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14669,7 +14819,7 @@ func (x *ClusterProvider) String() string {
 func (*ClusterProvider) ProtoMessage() {}
 
 func (x *ClusterProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[143]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14682,7 +14832,7 @@ func (x *ClusterProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterProvider.ProtoReflect.Descriptor instead.
 func (*ClusterProvider) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{143}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ClusterProvider) GetMetadata() *Metadata {
@@ -14712,7 +14862,7 @@ type Rsync struct {
 
 func (x *Rsync) Reset() {
 	*x = Rsync{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[144]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14724,7 +14874,7 @@ func (x *Rsync) String() string {
 func (*Rsync) ProtoMessage() {}
 
 func (x *Rsync) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[144]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14737,7 +14887,7 @@ func (x *Rsync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rsync.ProtoReflect.Descriptor instead.
 func (*Rsync) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{144}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *Rsync) GetAddress() string {
@@ -14798,7 +14948,7 @@ type KubernetesCluster struct {
 
 func (x *KubernetesCluster) Reset() {
 	*x = KubernetesCluster{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[145]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14810,7 +14960,7 @@ func (x *KubernetesCluster) String() string {
 func (*KubernetesCluster) ProtoMessage() {}
 
 func (x *KubernetesCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[145]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14823,7 +14973,7 @@ func (x *KubernetesCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KubernetesCluster.ProtoReflect.Descriptor instead.
 func (*KubernetesCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{145}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *KubernetesCluster) GetProvider() string {
@@ -14940,7 +15090,7 @@ type ClusterHealth struct {
 
 func (x *ClusterHealth) Reset() {
 	*x = ClusterHealth{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[146]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14952,7 +15102,7 @@ func (x *ClusterHealth) String() string {
 func (*ClusterHealth) ProtoMessage() {}
 
 func (x *ClusterHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[146]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14965,7 +15115,7 @@ func (x *ClusterHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterHealth.ProtoReflect.Descriptor instead.
 func (*ClusterHealth) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{146}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ClusterHealth) GetCode() string {
@@ -15017,7 +15167,7 @@ type ObserveCluster struct {
 
 func (x *ObserveCluster) Reset() {
 	*x = ObserveCluster{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[147]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15029,7 +15179,7 @@ func (x *ObserveCluster) String() string {
 func (*ObserveCluster) ProtoMessage() {}
 
 func (x *ObserveCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[147]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15042,7 +15192,7 @@ func (x *ObserveCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveCluster.ProtoReflect.Descriptor instead.
 func (*ObserveCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{147}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *ObserveCluster) GetProvider() string {
@@ -15121,7 +15271,7 @@ type LogicalCloud struct {
 
 func (x *LogicalCloud) Reset() {
 	*x = LogicalCloud{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[148]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15133,7 +15283,7 @@ func (x *LogicalCloud) String() string {
 func (*LogicalCloud) ProtoMessage() {}
 
 func (x *LogicalCloud) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[148]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15146,7 +15296,7 @@ func (x *LogicalCloud) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogicalCloud.ProtoReflect.Descriptor instead.
 func (*LogicalCloud) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{148}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *LogicalCloud) GetProject() string {
@@ -15321,7 +15471,7 @@ type DisputedCloud struct {
 
 func (x *DisputedCloud) Reset() {
 	*x = DisputedCloud{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[149]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15333,7 +15483,7 @@ func (x *DisputedCloud) String() string {
 func (*DisputedCloud) ProtoMessage() {}
 
 func (x *DisputedCloud) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[149]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15346,7 +15496,7 @@ func (x *DisputedCloud) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisputedCloud.ProtoReflect.Descriptor instead.
 func (*DisputedCloud) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{149}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *DisputedCloud) GetWithheld() []string {
@@ -15371,7 +15521,7 @@ type CloudPlan struct {
 
 func (x *CloudPlan) Reset() {
 	*x = CloudPlan{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[150]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15383,7 +15533,7 @@ func (x *CloudPlan) String() string {
 func (*CloudPlan) ProtoMessage() {}
 
 func (x *CloudPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[150]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15396,7 +15546,7 @@ func (x *CloudPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudPlan.ProtoReflect.Descriptor instead.
 func (*CloudPlan) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{150}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *CloudPlan) GetRevision() uint64 {
@@ -15452,7 +15602,7 @@ type CloudSettings struct {
 
 func (x *CloudSettings) Reset() {
 	*x = CloudSettings{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[151]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15464,7 +15614,7 @@ func (x *CloudSettings) String() string {
 func (*CloudSettings) ProtoMessage() {}
 
 func (x *CloudSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[151]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15477,7 +15627,7 @@ func (x *CloudSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudSettings.ProtoReflect.Descriptor instead.
 func (*CloudSettings) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{151}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *CloudSettings) GetLabels() map[string]string {
@@ -15549,7 +15699,7 @@ type CloudUser struct {
 
 func (x *CloudUser) Reset() {
 	*x = CloudUser{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[152]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15561,7 +15711,7 @@ func (x *CloudUser) String() string {
 func (*CloudUser) ProtoMessage() {}
 
 func (x *CloudUser) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[152]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15574,7 +15724,7 @@ func (x *CloudUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudUser.ProtoReflect.Descriptor instead.
 func (*CloudUser) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{152}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *CloudUser) GetName() string {
@@ -15608,7 +15758,7 @@ type Identities struct {
 
 func (x *Identities) Reset() {
 	*x = Identities{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15620,7 +15770,7 @@ func (x *Identities) String() string {
 func (*Identities) ProtoMessage() {}
 
 func (x *Identities) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15633,7 +15783,7 @@ func (x *Identities) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Identities.ProtoReflect.Descriptor instead.
 func (*Identities) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{153}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *Identities) GetUsers() map[string]*Identity {
@@ -15658,7 +15808,7 @@ type Identity struct {
 
 func (x *Identity) Reset() {
 	*x = Identity{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[154]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15670,7 +15820,7 @@ func (x *Identity) String() string {
 func (*Identity) ProtoMessage() {}
 
 func (x *Identity) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[154]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15683,7 +15833,7 @@ func (x *Identity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Identity.ProtoReflect.Descriptor instead.
 func (*Identity) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{154}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *Identity) GetEmail() string {
@@ -15731,7 +15881,7 @@ type Suspension struct {
 
 func (x *Suspension) Reset() {
 	*x = Suspension{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[155]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15743,7 +15893,7 @@ func (x *Suspension) String() string {
 func (*Suspension) ProtoMessage() {}
 
 func (x *Suspension) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[155]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15756,7 +15906,7 @@ func (x *Suspension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspension.ProtoReflect.Descriptor instead.
 func (*Suspension) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{155}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *Suspension) GetEmail() string {
@@ -15816,7 +15966,7 @@ type PersonMark struct {
 
 func (x *PersonMark) Reset() {
 	*x = PersonMark{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[156]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15828,7 +15978,7 @@ func (x *PersonMark) String() string {
 func (*PersonMark) ProtoMessage() {}
 
 func (x *PersonMark) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[156]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15841,7 +15991,7 @@ func (x *PersonMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PersonMark.ProtoReflect.Descriptor instead.
 func (*PersonMark) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{156}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *PersonMark) GetEmail() string {
@@ -15888,7 +16038,7 @@ type SetSuspension struct {
 
 func (x *SetSuspension) Reset() {
 	*x = SetSuspension{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[157]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15900,7 +16050,7 @@ func (x *SetSuspension) String() string {
 func (*SetSuspension) ProtoMessage() {}
 
 func (x *SetSuspension) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[157]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15913,7 +16063,7 @@ func (x *SetSuspension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSuspension.ProtoReflect.Descriptor instead.
 func (*SetSuspension) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{157}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *SetSuspension) GetEmail() string {
@@ -15964,7 +16114,7 @@ type UserKey struct {
 
 func (x *UserKey) Reset() {
 	*x = UserKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[158]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15976,7 +16126,7 @@ func (x *UserKey) String() string {
 func (*UserKey) ProtoMessage() {}
 
 func (x *UserKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[158]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15989,7 +16139,7 @@ func (x *UserKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserKey.ProtoReflect.Descriptor instead.
 func (*UserKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{158}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *UserKey) GetProject() string {
@@ -16033,7 +16183,7 @@ type ClusterRoleGrant struct {
 
 func (x *ClusterRoleGrant) Reset() {
 	*x = ClusterRoleGrant{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[159]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16045,7 +16195,7 @@ func (x *ClusterRoleGrant) String() string {
 func (*ClusterRoleGrant) ProtoMessage() {}
 
 func (x *ClusterRoleGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[159]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16058,7 +16208,7 @@ func (x *ClusterRoleGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRoleGrant.ProtoReflect.Descriptor instead.
 func (*ClusterRoleGrant) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{159}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *ClusterRoleGrant) GetName() string {
@@ -16098,7 +16248,7 @@ type CloudKey struct {
 
 func (x *CloudKey) Reset() {
 	*x = CloudKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[160]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16110,7 +16260,7 @@ func (x *CloudKey) String() string {
 func (*CloudKey) ProtoMessage() {}
 
 func (x *CloudKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[160]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16123,7 +16273,7 @@ func (x *CloudKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudKey.ProtoReflect.Descriptor instead.
 func (*CloudKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{160}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *CloudKey) GetSealed() []byte {
@@ -16167,7 +16317,7 @@ type CloudAction struct {
 
 func (x *CloudAction) Reset() {
 	*x = CloudAction{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[161]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16179,7 +16329,7 @@ func (x *CloudAction) String() string {
 func (*CloudAction) ProtoMessage() {}
 
 func (x *CloudAction) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[161]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16192,7 +16342,7 @@ func (x *CloudAction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudAction.ProtoReflect.Descriptor instead.
 func (*CloudAction) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{161}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *CloudAction) GetAction() string {
@@ -16244,7 +16394,7 @@ type ClusterReference struct {
 
 func (x *ClusterReference) Reset() {
 	*x = ClusterReference{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[162]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16256,7 +16406,7 @@ func (x *ClusterReference) String() string {
 func (*ClusterReference) ProtoMessage() {}
 
 func (x *ClusterReference) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[162]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16269,7 +16419,7 @@ func (x *ClusterReference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterReference.ProtoReflect.Descriptor instead.
 func (*ClusterReference) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{162}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *ClusterReference) GetProject() string {
@@ -16335,7 +16485,7 @@ type UserPermission struct {
 
 func (x *UserPermission) Reset() {
 	*x = UserPermission{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[163]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16347,7 +16497,7 @@ func (x *UserPermission) String() string {
 func (*UserPermission) ProtoMessage() {}
 
 func (x *UserPermission) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[163]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16360,7 +16510,7 @@ func (x *UserPermission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserPermission.ProtoReflect.Descriptor instead.
 func (*UserPermission) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{163}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *UserPermission) GetProject() string {
@@ -16446,7 +16596,7 @@ type ClusterQuota struct {
 
 func (x *ClusterQuota) Reset() {
 	*x = ClusterQuota{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[164]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16458,7 +16608,7 @@ func (x *ClusterQuota) String() string {
 func (*ClusterQuota) ProtoMessage() {}
 
 func (x *ClusterQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[164]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16471,7 +16621,7 @@ func (x *ClusterQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterQuota.ProtoReflect.Descriptor instead.
 func (*ClusterQuota) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{164}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *ClusterQuota) GetProject() string {
@@ -16515,7 +16665,7 @@ type KeyValues struct {
 
 func (x *KeyValues) Reset() {
 	*x = KeyValues{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[165]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16527,7 +16677,7 @@ func (x *KeyValues) String() string {
 func (*KeyValues) ProtoMessage() {}
 
 func (x *KeyValues) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[165]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16540,7 +16690,7 @@ func (x *KeyValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyValues.ProtoReflect.Descriptor instead.
 func (*KeyValues) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{165}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *KeyValues) GetProject() string {
@@ -16583,7 +16733,7 @@ type ClusterLabel struct {
 
 func (x *ClusterLabel) Reset() {
 	*x = ClusterLabel{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[166]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16595,7 +16745,7 @@ func (x *ClusterLabel) String() string {
 func (*ClusterLabel) ProtoMessage() {}
 
 func (x *ClusterLabel) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[166]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16608,7 +16758,7 @@ func (x *ClusterLabel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterLabel.ProtoReflect.Descriptor instead.
 func (*ClusterLabel) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{166}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *ClusterLabel) GetProvider() string {
@@ -16645,7 +16795,7 @@ type ClusterKeyValues struct {
 
 func (x *ClusterKeyValues) Reset() {
 	*x = ClusterKeyValues{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[167]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16657,7 +16807,7 @@ func (x *ClusterKeyValues) String() string {
 func (*ClusterKeyValues) ProtoMessage() {}
 
 func (x *ClusterKeyValues) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[167]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16670,7 +16820,7 @@ func (x *ClusterKeyValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterKeyValues.ProtoReflect.Descriptor instead.
 func (*ClusterKeyValues) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{167}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *ClusterKeyValues) GetProvider() string {
@@ -16718,7 +16868,7 @@ type Controller struct {
 
 func (x *Controller) Reset() {
 	*x = Controller{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[168]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16730,7 +16880,7 @@ func (x *Controller) String() string {
 func (*Controller) ProtoMessage() {}
 
 func (x *Controller) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[168]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16743,7 +16893,7 @@ func (x *Controller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Controller.ProtoReflect.Descriptor instead.
 func (*Controller) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{168}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *Controller) GetCollection() string {
@@ -16839,7 +16989,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[169]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16851,7 +17001,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[169]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16864,7 +17014,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{169}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *Certificate) GetProject() string {
@@ -17068,7 +17218,7 @@ type PutObject struct {
 
 func (x *PutObject) Reset() {
 	*x = PutObject{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[170]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17080,7 +17230,7 @@ func (x *PutObject) String() string {
 func (*PutObject) ProtoMessage() {}
 
 func (x *PutObject) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[170]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17093,7 +17243,7 @@ func (x *PutObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutObject.ProtoReflect.Descriptor instead.
 func (*PutObject) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{170}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *PutObject) GetObject() *Object {
@@ -17121,7 +17271,7 @@ type DeleteObject struct {
 
 func (x *DeleteObject) Reset() {
 	*x = DeleteObject{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[171]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17133,7 +17283,7 @@ func (x *DeleteObject) String() string {
 func (*DeleteObject) ProtoMessage() {}
 
 func (x *DeleteObject) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[171]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17146,7 +17296,7 @@ func (x *DeleteObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObject.ProtoReflect.Descriptor instead.
 func (*DeleteObject) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{171}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *DeleteObject) GetObject() *Object {
@@ -17173,7 +17323,7 @@ type ActOnCloud struct {
 
 func (x *ActOnCloud) Reset() {
 	*x = ActOnCloud{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[172]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17185,7 +17335,7 @@ func (x *ActOnCloud) String() string {
 func (*ActOnCloud) ProtoMessage() {}
 
 func (x *ActOnCloud) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[172]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17198,7 +17348,7 @@ func (x *ActOnCloud) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActOnCloud.ProtoReflect.Descriptor instead.
 func (*ActOnCloud) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{172}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *ActOnCloud) GetProject() string {
@@ -17251,7 +17401,7 @@ type InstallCloudKey struct {
 
 func (x *InstallCloudKey) Reset() {
 	*x = InstallCloudKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[173]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17263,7 +17413,7 @@ func (x *InstallCloudKey) String() string {
 func (*InstallCloudKey) ProtoMessage() {}
 
 func (x *InstallCloudKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[173]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17276,7 +17426,7 @@ func (x *InstallCloudKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallCloudKey.ProtoReflect.Descriptor instead.
 func (*InstallCloudKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{173}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *InstallCloudKey) GetProject() string {
@@ -17324,7 +17474,7 @@ type RequestCertificates struct {
 
 func (x *RequestCertificates) Reset() {
 	*x = RequestCertificates{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[174]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17336,7 +17486,7 @@ func (x *RequestCertificates) String() string {
 func (*RequestCertificates) ProtoMessage() {}
 
 func (x *RequestCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[174]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17349,7 +17499,7 @@ func (x *RequestCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestCertificates.ProtoReflect.Descriptor instead.
 func (*RequestCertificates) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{174}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *RequestCertificates) GetRequests() []*CertificateRequest {
@@ -17374,7 +17524,7 @@ type CertificateRequest struct {
 
 func (x *CertificateRequest) Reset() {
 	*x = CertificateRequest{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[175]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17386,7 +17536,7 @@ func (x *CertificateRequest) String() string {
 func (*CertificateRequest) ProtoMessage() {}
 
 func (x *CertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[175]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17399,7 +17549,7 @@ func (x *CertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateRequest.ProtoReflect.Descriptor instead.
 func (*CertificateRequest) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{175}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *CertificateRequest) GetProject() string {
@@ -17454,7 +17604,7 @@ type ObserveCertificates struct {
 
 func (x *ObserveCertificates) Reset() {
 	*x = ObserveCertificates{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[176]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17466,7 +17616,7 @@ func (x *ObserveCertificates) String() string {
 func (*ObserveCertificates) ProtoMessage() {}
 
 func (x *ObserveCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[176]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17479,7 +17629,7 @@ func (x *ObserveCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveCertificates.ProtoReflect.Descriptor instead.
 func (*ObserveCertificates) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{176}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *ObserveCertificates) GetObservations() []*CertificateObservation {
@@ -17518,7 +17668,7 @@ type CertificateObservation struct {
 
 func (x *CertificateObservation) Reset() {
 	*x = CertificateObservation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[177]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17530,7 +17680,7 @@ func (x *CertificateObservation) String() string {
 func (*CertificateObservation) ProtoMessage() {}
 
 func (x *CertificateObservation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[177]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17543,7 +17693,7 @@ func (x *CertificateObservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateObservation.ProtoReflect.Descriptor instead.
 func (*CertificateObservation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{177}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *CertificateObservation) GetKind() CertificateObservation_Kind {
@@ -17674,7 +17824,7 @@ type IdentifyCluster struct {
 
 func (x *IdentifyCluster) Reset() {
 	*x = IdentifyCluster{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[178]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17686,7 +17836,7 @@ func (x *IdentifyCluster) String() string {
 func (*IdentifyCluster) ProtoMessage() {}
 
 func (x *IdentifyCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[178]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17699,7 +17849,7 @@ func (x *IdentifyCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentifyCluster.ProtoReflect.Descriptor instead.
 func (*IdentifyCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{178}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *IdentifyCluster) GetProvider() string {
@@ -17750,7 +17900,7 @@ type DiscloseKubeconfig struct {
 
 func (x *DiscloseKubeconfig) Reset() {
 	*x = DiscloseKubeconfig{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[179]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17762,7 +17912,7 @@ func (x *DiscloseKubeconfig) String() string {
 func (*DiscloseKubeconfig) ProtoMessage() {}
 
 func (x *DiscloseKubeconfig) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[179]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17775,7 +17925,7 @@ func (x *DiscloseKubeconfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscloseKubeconfig.ProtoReflect.Descriptor instead.
 func (*DiscloseKubeconfig) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{179}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *DiscloseKubeconfig) GetProject() string {
@@ -17821,7 +17971,7 @@ type AllowExits_Exit struct {
 
 func (x *AllowExits_Exit) Reset() {
 	*x = AllowExits_Exit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[180]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17833,7 +17983,7 @@ func (x *AllowExits_Exit) String() string {
 func (*AllowExits_Exit) ProtoMessage() {}
 
 func (x *AllowExits_Exit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[180]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17891,7 +18041,7 @@ type ObserveActivity_Finding struct {
 
 func (x *ObserveActivity_Finding) Reset() {
 	*x = ObserveActivity_Finding{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[181]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17903,7 +18053,7 @@ func (x *ObserveActivity_Finding) String() string {
 func (*ObserveActivity_Finding) ProtoMessage() {}
 
 func (x *ObserveActivity_Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[181]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18010,7 +18160,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
 	"\x13fsm/fsmpb/fsm.proto\x12\x11keysteward.fsm.v1\x1a google/protobuf/descriptor.proto\"?\n" +
 	"\x05Batch\x126\n" +
-	"\bcommands\x18\x01 \x03(\v2\x1a.keysteward.fsm.v1.CommandR\bcommands\"\x89/\n" +
+	"\bcommands\x18\x01 \x03(\v2\x1a.keysteward.fsm.v1.CommandR\bcommands\"\xcf/\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x04R\asession\x121\n" +
@@ -18094,7 +18244,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x0fobserve_imports\x18\x8d\x01 \x01(\v2!.keysteward.fsm.v1.ObserveImportsH\x00R\x0eobserveImports\x12G\n" +
 	"\rwaive_deposit\x18\x8e\x01 \x01(\v2\x1f.keysteward.fsm.v1.WaiveDepositH\x00R\fwaiveDeposit\x12>\n" +
 	"\n" +
-	"erase_keys\x18\x8f\x01 \x01(\v2\x1c.keysteward.fsm.v1.EraseKeysH\x00R\teraseKeys\x12Q\n" +
+	"erase_keys\x18\x8f\x01 \x01(\v2\x1c.keysteward.fsm.v1.EraseKeysH\x00R\teraseKeys\x12D\n" +
+	"\funretire_key\x18\x90\x01 \x01(\v2\x1e.keysteward.fsm.v1.UnretireKeyH\x00R\vunretireKey\x12Q\n" +
 	"\x11plan_stake_change\x18\x96\x01 \x01(\v2\".keysteward.fsm.v1.PlanStakeChangeH\x00R\x0fplanStakeChange\x12Q\n" +
 	"\x11sign_stake_change\x18\x97\x01 \x01(\v2\".keysteward.fsm.v1.SignStakeChangeH\x00R\x0fsignStakeChange\x12W\n" +
 	"\x13finish_stake_change\x18\x98\x01 \x01(\v2$.keysteward.fsm.v1.FinishStakeChangeH\x00R\x11finishStakeChange\x12K\n" +
@@ -18470,11 +18621,19 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x05again\x18\x04 \x01(\bR\x05again\"X\n" +
 	"\tEraseKeys\x12\x1e\n" +
 	"\apubkeys\x18\x01 \x03(\fB\x04\x80\xb5\x18\rR\apubkeys\x12+\n" +
-	"\x0eopened_exports\x18\x02 \x03(\tB\x04\x80\xb5\x18\rR\ropenedExports\"P\n" +
+	"\x0eopened_exports\x18\x02 \x03(\tB\x04\x80\xb5\x18\rR\ropenedExports\"j\n" +
 	"\aErasure\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x17\n" +
 	"\awall_ms\x18\x02 \x01(\x03R\x06wallMs\x12\x14\n" +
-	"\x05fence\x18\x03 \x01(\x04R\x05fence\"l\n" +
+	"\x05fence\x18\x03 \x01(\x04R\x05fence\x12\x18\n" +
+	"\arestore\x18\x04 \x01(\x04R\arestore\"&\n" +
+	"\fUndoneImport\x12\x16\n" +
+	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\"n\n" +
+	"\vUnretireKey\x12\x1c\n" +
+	"\x06pubkey\x18\x01 \x01(\fB\x04\x80\xb5\x18\x0eR\x06pubkey\x12\x1a\n" +
+	"\x05fence\x18\x02 \x01(\x04B\x04\x80\xb5\x18\x0eR\x05fence\x12%\n" +
+	"\vreads_chain\x18\x03 \x01(\bB\x04\x80\xb5\x18\x0eR\n" +
+	"readsChain\"l\n" +
 	"\n" +
 	"RetireKeys\x12\x18\n" +
 	"\apubkeys\x18\x01 \x03(\fR\apubkeys\x12\x16\n" +
@@ -18540,7 +18699,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"next_nonce\x18\x03 \x01(\x04R\tnextNonce\x12!\n" +
 	"\fblock_number\x18\x04 \x01(\x04R\vblockNumber\"?\n" +
 	"\bSeeFinal\x123\n" +
-	"\x05block\x18\x01 \x01(\v2\x1d.keysteward.fsm.v1.FinalBlockR\x05block\"\xa2\x0f\n" +
+	"\x05block\x18\x01 \x01(\v2\x1d.keysteward.fsm.v1.FinalBlockR\x05block\"\xeb\x0f\n" +
 	"\x06Record\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x19.keysteward.fsm.v1.HeaderH\x00R\x06header\x12-\n" +
 	"\x04meta\x18\x02 \x01(\v2\x17.keysteward.fsm.v1.MetaH\x00R\x04meta\x123\n" +
@@ -18580,7 +18739,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\fcounted_exit\x18A \x01(\v2\x1e.keysteward.fsm.v1.CountedExitH\x00R\vcountedExit\x12I\n" +
 	"\x0esubmitted_exit\x18W \x01(\v2 .keysteward.fsm.v1.SubmittedExitH\x00R\rsubmittedExit\x12[\n" +
 	"\x14observed_credentials\x18X \x01(\v2&.keysteward.fsm.v1.ObservedCredentialsH\x00R\x13observedCredentials\x126\n" +
-	"\aerasure\x18Y \x01(\v2\x1a.keysteward.fsm.v1.ErasureH\x00R\aerasureB\b\n" +
+	"\aerasure\x18Y \x01(\v2\x1a.keysteward.fsm.v1.ErasureH\x00R\aerasure\x12G\n" +
+	"\rundone_import\x18\x90\x01 \x01(\v2\x1f.keysteward.fsm.v1.UndoneImportH\x00R\fundoneImportB\b\n" +
 	"\x06record\" \n" +
 	"\x06Header\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\";\n" +
@@ -19623,7 +19783,7 @@ func file_fsm_fsmpb_fsm_proto_rawDescGZIP() []byte {
 }
 
 var file_fsm_fsmpb_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 24)
-var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 193)
+var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 195)
 var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(Side)(0),                             // 0: keysteward.fsm.v1.Side
 	(Payment)(0),                          // 1: keysteward.fsm.v1.Payment
@@ -19719,131 +19879,133 @@ var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(*ExportKeys)(nil),                    // 91: keysteward.fsm.v1.ExportKeys
 	(*EraseKeys)(nil),                     // 92: keysteward.fsm.v1.EraseKeys
 	(*Erasure)(nil),                       // 93: keysteward.fsm.v1.Erasure
-	(*RetireKeys)(nil),                    // 94: keysteward.fsm.v1.RetireKeys
-	(*ObserveValidators)(nil),             // 95: keysteward.fsm.v1.ObserveValidators
-	(*Validator)(nil),                     // 96: keysteward.fsm.v1.Validator
-	(*AdoptKeys)(nil),                     // 97: keysteward.fsm.v1.AdoptKeys
-	(*FoundKey)(nil),                      // 98: keysteward.fsm.v1.FoundKey
-	(*AdoptMoreKeys)(nil),                 // 99: keysteward.fsm.v1.AdoptMoreKeys
-	(*StageRestore)(nil),                  // 100: keysteward.fsm.v1.StageRestore
-	(*AbandonRestore)(nil),                // 101: keysteward.fsm.v1.AbandonRestore
-	(*FinishRestore)(nil),                 // 102: keysteward.fsm.v1.FinishRestore
-	(*ConfirmRestore)(nil),                // 103: keysteward.fsm.v1.ConfirmRestore
-	(*SettleAccount)(nil),                 // 104: keysteward.fsm.v1.SettleAccount
-	(*SeeFinal)(nil),                      // 105: keysteward.fsm.v1.SeeFinal
-	(*Record)(nil),                        // 106: keysteward.fsm.v1.Record
-	(*Header)(nil),                        // 107: keysteward.fsm.v1.Header
-	(*Trailer)(nil),                       // 108: keysteward.fsm.v1.Trailer
-	(*Meta)(nil),                          // 109: keysteward.fsm.v1.Meta
-	(*Offers)(nil),                        // 110: keysteward.fsm.v1.Offers
-	(*Pool)(nil),                          // 111: keysteward.fsm.v1.Pool
-	(*DisputedPool)(nil),                  // 112: keysteward.fsm.v1.DisputedPool
-	(*LastMove)(nil),                      // 113: keysteward.fsm.v1.LastMove
-	(*CountedExit)(nil),                   // 114: keysteward.fsm.v1.CountedExit
-	(*SubmittedExit)(nil),                 // 115: keysteward.fsm.v1.SubmittedExit
-	(*ObservedCredentials)(nil),           // 116: keysteward.fsm.v1.ObservedCredentials
-	(*PoolSettings)(nil),                  // 117: keysteward.fsm.v1.PoolSettings
-	(*Bidding)(nil),                       // 118: keysteward.fsm.v1.Bidding
-	(*Builder)(nil),                       // 119: keysteward.fsm.v1.Builder
-	(*DepositTerms)(nil),                  // 120: keysteward.fsm.v1.DepositTerms
-	(*Offer)(nil),                         // 121: keysteward.fsm.v1.Offer
-	(*PoolPod)(nil),                       // 122: keysteward.fsm.v1.PoolPod
-	(*Restore)(nil),                       // 123: keysteward.fsm.v1.Restore
-	(*Choice)(nil),                        // 124: keysteward.fsm.v1.Choice
-	(*IndexRange)(nil),                    // 125: keysteward.fsm.v1.IndexRange
-	(*AllowReplacements)(nil),             // 126: keysteward.fsm.v1.AllowReplacements
-	(*Staging)(nil),                       // 127: keysteward.fsm.v1.Staging
-	(*Staged)(nil),                        // 128: keysteward.fsm.v1.Staged
-	(*SealState)(nil),                     // 129: keysteward.fsm.v1.SealState
-	(*DataKeyUse)(nil),                    // 130: keysteward.fsm.v1.DataKeyUse
-	(*SeedSearch)(nil),                    // 131: keysteward.fsm.v1.SeedSearch
-	(*FinalBlock)(nil),                    // 132: keysteward.fsm.v1.FinalBlock
-	(*Stake)(nil),                         // 133: keysteward.fsm.v1.Stake
-	(*Member)(nil),                        // 134: keysteward.fsm.v1.Member
-	(*KeyEncryptionKey)(nil),              // 135: keysteward.fsm.v1.KeyEncryptionKey
-	(*Secret)(nil),                        // 136: keysteward.fsm.v1.Secret
-	(*Token)(nil),                         // 137: keysteward.fsm.v1.Token
-	(*Pod)(nil),                           // 138: keysteward.fsm.v1.Pod
-	(*Key)(nil),                           // 139: keysteward.fsm.v1.Key
-	(*Request)(nil),                       // 140: keysteward.fsm.v1.Request
-	(*Proof)(nil),                         // 141: keysteward.fsm.v1.Proof
-	(*Allocation)(nil),                    // 142: keysteward.fsm.v1.Allocation
-	(*SigningHistory)(nil),                // 143: keysteward.fsm.v1.SigningHistory
-	(*SourceBound)(nil),                   // 144: keysteward.fsm.v1.SourceBound
-	(*SignedBlock)(nil),                   // 145: keysteward.fsm.v1.SignedBlock
-	(*SignedAttestation)(nil),             // 146: keysteward.fsm.v1.SignedAttestation
-	(*SigningRefusal)(nil),                // 147: keysteward.fsm.v1.SigningRefusal
-	(*RemotePod)(nil),                     // 148: keysteward.fsm.v1.RemotePod
-	(*Deposit)(nil),                       // 149: keysteward.fsm.v1.Deposit
-	(*Attempt)(nil),                       // 150: keysteward.fsm.v1.Attempt
-	(*Loss)(nil),                          // 151: keysteward.fsm.v1.Loss
-	(*Account)(nil),                       // 152: keysteward.fsm.v1.Account
-	(*NonceRange)(nil),                    // 153: keysteward.fsm.v1.NonceRange
-	(*Stop)(nil),                          // 154: keysteward.fsm.v1.Stop
-	(*DepositStatus)(nil),                 // 155: keysteward.fsm.v1.DepositStatus
-	(*Funds)(nil),                         // 156: keysteward.fsm.v1.Funds
-	(*Audit)(nil),                         // 157: keysteward.fsm.v1.Audit
-	(*StakeChange)(nil),                   // 158: keysteward.fsm.v1.StakeChange
-	(*PendingWithdrawals)(nil),            // 159: keysteward.fsm.v1.PendingWithdrawals
-	(*StakeOperation)(nil),                // 160: keysteward.fsm.v1.StakeOperation
-	(*PlanStakeChange)(nil),               // 161: keysteward.fsm.v1.PlanStakeChange
-	(*SignStakeChange)(nil),               // 162: keysteward.fsm.v1.SignStakeChange
-	(*FinishStakeChange)(nil),             // 163: keysteward.fsm.v1.FinishStakeChange
-	(*Metadata)(nil),                      // 164: keysteward.fsm.v1.Metadata
-	(*Object)(nil),                        // 165: keysteward.fsm.v1.Object
-	(*Project)(nil),                       // 166: keysteward.fsm.v1.Project
-	(*ClusterProvider)(nil),               // 167: keysteward.fsm.v1.ClusterProvider
-	(*Rsync)(nil),                         // 168: keysteward.fsm.v1.Rsync
-	(*KubernetesCluster)(nil),             // 169: keysteward.fsm.v1.KubernetesCluster
-	(*ClusterHealth)(nil),                 // 170: keysteward.fsm.v1.ClusterHealth
-	(*ObserveCluster)(nil),                // 171: keysteward.fsm.v1.ObserveCluster
-	(*LogicalCloud)(nil),                  // 172: keysteward.fsm.v1.LogicalCloud
-	(*DisputedCloud)(nil),                 // 173: keysteward.fsm.v1.DisputedCloud
-	(*CloudPlan)(nil),                     // 174: keysteward.fsm.v1.CloudPlan
-	(*CloudSettings)(nil),                 // 175: keysteward.fsm.v1.CloudSettings
-	(*CloudUser)(nil),                     // 176: keysteward.fsm.v1.CloudUser
-	(*Identities)(nil),                    // 177: keysteward.fsm.v1.Identities
-	(*Identity)(nil),                      // 178: keysteward.fsm.v1.Identity
-	(*Suspension)(nil),                    // 179: keysteward.fsm.v1.Suspension
-	(*PersonMark)(nil),                    // 180: keysteward.fsm.v1.PersonMark
-	(*SetSuspension)(nil),                 // 181: keysteward.fsm.v1.SetSuspension
-	(*UserKey)(nil),                       // 182: keysteward.fsm.v1.UserKey
-	(*ClusterRoleGrant)(nil),              // 183: keysteward.fsm.v1.ClusterRoleGrant
-	(*CloudKey)(nil),                      // 184: keysteward.fsm.v1.CloudKey
-	(*CloudAction)(nil),                   // 185: keysteward.fsm.v1.CloudAction
-	(*ClusterReference)(nil),              // 186: keysteward.fsm.v1.ClusterReference
-	(*UserPermission)(nil),                // 187: keysteward.fsm.v1.UserPermission
-	(*ClusterQuota)(nil),                  // 188: keysteward.fsm.v1.ClusterQuota
-	(*KeyValues)(nil),                     // 189: keysteward.fsm.v1.KeyValues
-	(*ClusterLabel)(nil),                  // 190: keysteward.fsm.v1.ClusterLabel
-	(*ClusterKeyValues)(nil),              // 191: keysteward.fsm.v1.ClusterKeyValues
-	(*Controller)(nil),                    // 192: keysteward.fsm.v1.Controller
-	(*Certificate)(nil),                   // 193: keysteward.fsm.v1.Certificate
-	(*PutObject)(nil),                     // 194: keysteward.fsm.v1.PutObject
-	(*DeleteObject)(nil),                  // 195: keysteward.fsm.v1.DeleteObject
-	(*ActOnCloud)(nil),                    // 196: keysteward.fsm.v1.ActOnCloud
-	(*InstallCloudKey)(nil),               // 197: keysteward.fsm.v1.InstallCloudKey
-	(*RequestCertificates)(nil),           // 198: keysteward.fsm.v1.RequestCertificates
-	(*CertificateRequest)(nil),            // 199: keysteward.fsm.v1.CertificateRequest
-	(*ObserveCertificates)(nil),           // 200: keysteward.fsm.v1.ObserveCertificates
-	(*CertificateObservation)(nil),        // 201: keysteward.fsm.v1.CertificateObservation
-	(*IdentifyCluster)(nil),               // 202: keysteward.fsm.v1.IdentifyCluster
-	(*DiscloseKubeconfig)(nil),            // 203: keysteward.fsm.v1.DiscloseKubeconfig
-	(*AllowExits_Exit)(nil),               // 204: keysteward.fsm.v1.AllowExits.Exit
-	(*ObserveActivity_Finding)(nil),       // 205: keysteward.fsm.v1.ObserveActivity.Finding
-	nil,                                   // 206: keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
-	nil,                                   // 207: keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	nil,                                   // 208: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	nil,                                   // 209: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	nil,                                   // 210: keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
-	nil,                                   // 211: keysteward.fsm.v1.CloudSettings.LabelsEntry
-	nil,                                   // 212: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	nil,                                   // 213: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	nil,                                   // 214: keysteward.fsm.v1.CloudSettings.AnnotationsEntry
-	nil,                                   // 215: keysteward.fsm.v1.Identities.UsersEntry
-	nil,                                   // 216: keysteward.fsm.v1.ClusterQuota.HardEntry
-	(*descriptorpb.FieldOptions)(nil),     // 217: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 218: google.protobuf.EnumValueOptions
+	(*UndoneImport)(nil),                  // 94: keysteward.fsm.v1.UndoneImport
+	(*UnretireKey)(nil),                   // 95: keysteward.fsm.v1.UnretireKey
+	(*RetireKeys)(nil),                    // 96: keysteward.fsm.v1.RetireKeys
+	(*ObserveValidators)(nil),             // 97: keysteward.fsm.v1.ObserveValidators
+	(*Validator)(nil),                     // 98: keysteward.fsm.v1.Validator
+	(*AdoptKeys)(nil),                     // 99: keysteward.fsm.v1.AdoptKeys
+	(*FoundKey)(nil),                      // 100: keysteward.fsm.v1.FoundKey
+	(*AdoptMoreKeys)(nil),                 // 101: keysteward.fsm.v1.AdoptMoreKeys
+	(*StageRestore)(nil),                  // 102: keysteward.fsm.v1.StageRestore
+	(*AbandonRestore)(nil),                // 103: keysteward.fsm.v1.AbandonRestore
+	(*FinishRestore)(nil),                 // 104: keysteward.fsm.v1.FinishRestore
+	(*ConfirmRestore)(nil),                // 105: keysteward.fsm.v1.ConfirmRestore
+	(*SettleAccount)(nil),                 // 106: keysteward.fsm.v1.SettleAccount
+	(*SeeFinal)(nil),                      // 107: keysteward.fsm.v1.SeeFinal
+	(*Record)(nil),                        // 108: keysteward.fsm.v1.Record
+	(*Header)(nil),                        // 109: keysteward.fsm.v1.Header
+	(*Trailer)(nil),                       // 110: keysteward.fsm.v1.Trailer
+	(*Meta)(nil),                          // 111: keysteward.fsm.v1.Meta
+	(*Offers)(nil),                        // 112: keysteward.fsm.v1.Offers
+	(*Pool)(nil),                          // 113: keysteward.fsm.v1.Pool
+	(*DisputedPool)(nil),                  // 114: keysteward.fsm.v1.DisputedPool
+	(*LastMove)(nil),                      // 115: keysteward.fsm.v1.LastMove
+	(*CountedExit)(nil),                   // 116: keysteward.fsm.v1.CountedExit
+	(*SubmittedExit)(nil),                 // 117: keysteward.fsm.v1.SubmittedExit
+	(*ObservedCredentials)(nil),           // 118: keysteward.fsm.v1.ObservedCredentials
+	(*PoolSettings)(nil),                  // 119: keysteward.fsm.v1.PoolSettings
+	(*Bidding)(nil),                       // 120: keysteward.fsm.v1.Bidding
+	(*Builder)(nil),                       // 121: keysteward.fsm.v1.Builder
+	(*DepositTerms)(nil),                  // 122: keysteward.fsm.v1.DepositTerms
+	(*Offer)(nil),                         // 123: keysteward.fsm.v1.Offer
+	(*PoolPod)(nil),                       // 124: keysteward.fsm.v1.PoolPod
+	(*Restore)(nil),                       // 125: keysteward.fsm.v1.Restore
+	(*Choice)(nil),                        // 126: keysteward.fsm.v1.Choice
+	(*IndexRange)(nil),                    // 127: keysteward.fsm.v1.IndexRange
+	(*AllowReplacements)(nil),             // 128: keysteward.fsm.v1.AllowReplacements
+	(*Staging)(nil),                       // 129: keysteward.fsm.v1.Staging
+	(*Staged)(nil),                        // 130: keysteward.fsm.v1.Staged
+	(*SealState)(nil),                     // 131: keysteward.fsm.v1.SealState
+	(*DataKeyUse)(nil),                    // 132: keysteward.fsm.v1.DataKeyUse
+	(*SeedSearch)(nil),                    // 133: keysteward.fsm.v1.SeedSearch
+	(*FinalBlock)(nil),                    // 134: keysteward.fsm.v1.FinalBlock
+	(*Stake)(nil),                         // 135: keysteward.fsm.v1.Stake
+	(*Member)(nil),                        // 136: keysteward.fsm.v1.Member
+	(*KeyEncryptionKey)(nil),              // 137: keysteward.fsm.v1.KeyEncryptionKey
+	(*Secret)(nil),                        // 138: keysteward.fsm.v1.Secret
+	(*Token)(nil),                         // 139: keysteward.fsm.v1.Token
+	(*Pod)(nil),                           // 140: keysteward.fsm.v1.Pod
+	(*Key)(nil),                           // 141: keysteward.fsm.v1.Key
+	(*Request)(nil),                       // 142: keysteward.fsm.v1.Request
+	(*Proof)(nil),                         // 143: keysteward.fsm.v1.Proof
+	(*Allocation)(nil),                    // 144: keysteward.fsm.v1.Allocation
+	(*SigningHistory)(nil),                // 145: keysteward.fsm.v1.SigningHistory
+	(*SourceBound)(nil),                   // 146: keysteward.fsm.v1.SourceBound
+	(*SignedBlock)(nil),                   // 147: keysteward.fsm.v1.SignedBlock
+	(*SignedAttestation)(nil),             // 148: keysteward.fsm.v1.SignedAttestation
+	(*SigningRefusal)(nil),                // 149: keysteward.fsm.v1.SigningRefusal
+	(*RemotePod)(nil),                     // 150: keysteward.fsm.v1.RemotePod
+	(*Deposit)(nil),                       // 151: keysteward.fsm.v1.Deposit
+	(*Attempt)(nil),                       // 152: keysteward.fsm.v1.Attempt
+	(*Loss)(nil),                          // 153: keysteward.fsm.v1.Loss
+	(*Account)(nil),                       // 154: keysteward.fsm.v1.Account
+	(*NonceRange)(nil),                    // 155: keysteward.fsm.v1.NonceRange
+	(*Stop)(nil),                          // 156: keysteward.fsm.v1.Stop
+	(*DepositStatus)(nil),                 // 157: keysteward.fsm.v1.DepositStatus
+	(*Funds)(nil),                         // 158: keysteward.fsm.v1.Funds
+	(*Audit)(nil),                         // 159: keysteward.fsm.v1.Audit
+	(*StakeChange)(nil),                   // 160: keysteward.fsm.v1.StakeChange
+	(*PendingWithdrawals)(nil),            // 161: keysteward.fsm.v1.PendingWithdrawals
+	(*StakeOperation)(nil),                // 162: keysteward.fsm.v1.StakeOperation
+	(*PlanStakeChange)(nil),               // 163: keysteward.fsm.v1.PlanStakeChange
+	(*SignStakeChange)(nil),               // 164: keysteward.fsm.v1.SignStakeChange
+	(*FinishStakeChange)(nil),             // 165: keysteward.fsm.v1.FinishStakeChange
+	(*Metadata)(nil),                      // 166: keysteward.fsm.v1.Metadata
+	(*Object)(nil),                        // 167: keysteward.fsm.v1.Object
+	(*Project)(nil),                       // 168: keysteward.fsm.v1.Project
+	(*ClusterProvider)(nil),               // 169: keysteward.fsm.v1.ClusterProvider
+	(*Rsync)(nil),                         // 170: keysteward.fsm.v1.Rsync
+	(*KubernetesCluster)(nil),             // 171: keysteward.fsm.v1.KubernetesCluster
+	(*ClusterHealth)(nil),                 // 172: keysteward.fsm.v1.ClusterHealth
+	(*ObserveCluster)(nil),                // 173: keysteward.fsm.v1.ObserveCluster
+	(*LogicalCloud)(nil),                  // 174: keysteward.fsm.v1.LogicalCloud
+	(*DisputedCloud)(nil),                 // 175: keysteward.fsm.v1.DisputedCloud
+	(*CloudPlan)(nil),                     // 176: keysteward.fsm.v1.CloudPlan
+	(*CloudSettings)(nil),                 // 177: keysteward.fsm.v1.CloudSettings
+	(*CloudUser)(nil),                     // 178: keysteward.fsm.v1.CloudUser
+	(*Identities)(nil),                    // 179: keysteward.fsm.v1.Identities
+	(*Identity)(nil),                      // 180: keysteward.fsm.v1.Identity
+	(*Suspension)(nil),                    // 181: keysteward.fsm.v1.Suspension
+	(*PersonMark)(nil),                    // 182: keysteward.fsm.v1.PersonMark
+	(*SetSuspension)(nil),                 // 183: keysteward.fsm.v1.SetSuspension
+	(*UserKey)(nil),                       // 184: keysteward.fsm.v1.UserKey
+	(*ClusterRoleGrant)(nil),              // 185: keysteward.fsm.v1.ClusterRoleGrant
+	(*CloudKey)(nil),                      // 186: keysteward.fsm.v1.CloudKey
+	(*CloudAction)(nil),                   // 187: keysteward.fsm.v1.CloudAction
+	(*ClusterReference)(nil),              // 188: keysteward.fsm.v1.ClusterReference
+	(*UserPermission)(nil),                // 189: keysteward.fsm.v1.UserPermission
+	(*ClusterQuota)(nil),                  // 190: keysteward.fsm.v1.ClusterQuota
+	(*KeyValues)(nil),                     // 191: keysteward.fsm.v1.KeyValues
+	(*ClusterLabel)(nil),                  // 192: keysteward.fsm.v1.ClusterLabel
+	(*ClusterKeyValues)(nil),              // 193: keysteward.fsm.v1.ClusterKeyValues
+	(*Controller)(nil),                    // 194: keysteward.fsm.v1.Controller
+	(*Certificate)(nil),                   // 195: keysteward.fsm.v1.Certificate
+	(*PutObject)(nil),                     // 196: keysteward.fsm.v1.PutObject
+	(*DeleteObject)(nil),                  // 197: keysteward.fsm.v1.DeleteObject
+	(*ActOnCloud)(nil),                    // 198: keysteward.fsm.v1.ActOnCloud
+	(*InstallCloudKey)(nil),               // 199: keysteward.fsm.v1.InstallCloudKey
+	(*RequestCertificates)(nil),           // 200: keysteward.fsm.v1.RequestCertificates
+	(*CertificateRequest)(nil),            // 201: keysteward.fsm.v1.CertificateRequest
+	(*ObserveCertificates)(nil),           // 202: keysteward.fsm.v1.ObserveCertificates
+	(*CertificateObservation)(nil),        // 203: keysteward.fsm.v1.CertificateObservation
+	(*IdentifyCluster)(nil),               // 204: keysteward.fsm.v1.IdentifyCluster
+	(*DiscloseKubeconfig)(nil),            // 205: keysteward.fsm.v1.DiscloseKubeconfig
+	(*AllowExits_Exit)(nil),               // 206: keysteward.fsm.v1.AllowExits.Exit
+	(*ObserveActivity_Finding)(nil),       // 207: keysteward.fsm.v1.ObserveActivity.Finding
+	nil,                                   // 208: keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
+	nil,                                   // 209: keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	nil,                                   // 210: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	nil,                                   // 211: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	nil,                                   // 212: keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
+	nil,                                   // 213: keysteward.fsm.v1.CloudSettings.LabelsEntry
+	nil,                                   // 214: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	nil,                                   // 215: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	nil,                                   // 216: keysteward.fsm.v1.CloudSettings.AnnotationsEntry
+	nil,                                   // 217: keysteward.fsm.v1.Identities.UsersEntry
+	nil,                                   // 218: keysteward.fsm.v1.ClusterQuota.HardEntry
+	(*descriptorpb.FieldOptions)(nil),     // 219: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 220: google.protobuf.EnumValueOptions
 }
 var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	25,  // 0: keysteward.fsm.v1.Batch.commands:type_name -> keysteward.fsm.v1.Command
@@ -19866,37 +20028,37 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	79,  // 17: keysteward.fsm.v1.Command.advance_nonce:type_name -> keysteward.fsm.v1.AdvanceNonce
 	80,  // 18: keysteward.fsm.v1.Command.replace_deposit:type_name -> keysteward.fsm.v1.ReplaceDeposit
 	76,  // 19: keysteward.fsm.v1.Command.set_spare_keys:type_name -> keysteward.fsm.v1.SetSpareKeys
-	94,  // 20: keysteward.fsm.v1.Command.retire_keys:type_name -> keysteward.fsm.v1.RetireKeys
-	97,  // 21: keysteward.fsm.v1.Command.adopt_keys:type_name -> keysteward.fsm.v1.AdoptKeys
-	105, // 22: keysteward.fsm.v1.Command.see_final:type_name -> keysteward.fsm.v1.SeeFinal
+	96,  // 20: keysteward.fsm.v1.Command.retire_keys:type_name -> keysteward.fsm.v1.RetireKeys
+	99,  // 21: keysteward.fsm.v1.Command.adopt_keys:type_name -> keysteward.fsm.v1.AdoptKeys
+	107, // 22: keysteward.fsm.v1.Command.see_final:type_name -> keysteward.fsm.v1.SeeFinal
 	81,  // 23: keysteward.fsm.v1.Command.import_keys:type_name -> keysteward.fsm.v1.ImportKeys
 	83,  // 24: keysteward.fsm.v1.Command.confirm_stopped:type_name -> keysteward.fsm.v1.ConfirmStopped
-	95,  // 25: keysteward.fsm.v1.Command.observe_validators:type_name -> keysteward.fsm.v1.ObserveValidators
+	97,  // 25: keysteward.fsm.v1.Command.observe_validators:type_name -> keysteward.fsm.v1.ObserveValidators
 	60,  // 26: keysteward.fsm.v1.Command.update_keyring:type_name -> keysteward.fsm.v1.UpdateKeyring
 	61,  // 27: keysteward.fsm.v1.Command.reseal:type_name -> keysteward.fsm.v1.Reseal
 	50,  // 28: keysteward.fsm.v1.Command.create_token:type_name -> keysteward.fsm.v1.CreateToken
 	51,  // 29: keysteward.fsm.v1.Command.revoke_token:type_name -> keysteward.fsm.v1.RevokeToken
 	52,  // 30: keysteward.fsm.v1.Command.extend_tokens:type_name -> keysteward.fsm.v1.ExtendTokens
-	181, // 31: keysteward.fsm.v1.Command.set_suspension:type_name -> keysteward.fsm.v1.SetSuspension
-	194, // 32: keysteward.fsm.v1.Command.put_object:type_name -> keysteward.fsm.v1.PutObject
-	195, // 33: keysteward.fsm.v1.Command.delete_object:type_name -> keysteward.fsm.v1.DeleteObject
-	196, // 34: keysteward.fsm.v1.Command.act_on_cloud:type_name -> keysteward.fsm.v1.ActOnCloud
-	197, // 35: keysteward.fsm.v1.Command.install_cloud_key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	198, // 36: keysteward.fsm.v1.Command.request_certificates:type_name -> keysteward.fsm.v1.RequestCertificates
-	200, // 37: keysteward.fsm.v1.Command.observe_certificates:type_name -> keysteward.fsm.v1.ObserveCertificates
-	203, // 38: keysteward.fsm.v1.Command.disclose_kubeconfig:type_name -> keysteward.fsm.v1.DiscloseKubeconfig
-	202, // 39: keysteward.fsm.v1.Command.identify_cluster:type_name -> keysteward.fsm.v1.IdentifyCluster
+	183, // 31: keysteward.fsm.v1.Command.set_suspension:type_name -> keysteward.fsm.v1.SetSuspension
+	196, // 32: keysteward.fsm.v1.Command.put_object:type_name -> keysteward.fsm.v1.PutObject
+	197, // 33: keysteward.fsm.v1.Command.delete_object:type_name -> keysteward.fsm.v1.DeleteObject
+	198, // 34: keysteward.fsm.v1.Command.act_on_cloud:type_name -> keysteward.fsm.v1.ActOnCloud
+	199, // 35: keysteward.fsm.v1.Command.install_cloud_key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	200, // 36: keysteward.fsm.v1.Command.request_certificates:type_name -> keysteward.fsm.v1.RequestCertificates
+	202, // 37: keysteward.fsm.v1.Command.observe_certificates:type_name -> keysteward.fsm.v1.ObserveCertificates
+	205, // 38: keysteward.fsm.v1.Command.disclose_kubeconfig:type_name -> keysteward.fsm.v1.DiscloseKubeconfig
+	204, // 39: keysteward.fsm.v1.Command.identify_cluster:type_name -> keysteward.fsm.v1.IdentifyCluster
 	66,  // 40: keysteward.fsm.v1.Command.observe_pods:type_name -> keysteward.fsm.v1.ObservePods
 	68,  // 41: keysteward.fsm.v1.Command.renew_lease:type_name -> keysteward.fsm.v1.RenewLease
 	46,  // 42: keysteward.fsm.v1.Command.raise_feature_level:type_name -> keysteward.fsm.v1.RaiseFeatureLevel
 	47,  // 43: keysteward.fsm.v1.Command.checkpoint:type_name -> keysteward.fsm.v1.Checkpoint
 	40,  // 44: keysteward.fsm.v1.Command.set_network:type_name -> keysteward.fsm.v1.SetNetwork
 	39,  // 45: keysteward.fsm.v1.Command.observe_genesis:type_name -> keysteward.fsm.v1.ObserveGenesis
-	100, // 46: keysteward.fsm.v1.Command.stage_restore:type_name -> keysteward.fsm.v1.StageRestore
-	102, // 47: keysteward.fsm.v1.Command.finish_restore:type_name -> keysteward.fsm.v1.FinishRestore
-	101, // 48: keysteward.fsm.v1.Command.abandon_restore:type_name -> keysteward.fsm.v1.AbandonRestore
-	103, // 49: keysteward.fsm.v1.Command.confirm_restore:type_name -> keysteward.fsm.v1.ConfirmRestore
-	104, // 50: keysteward.fsm.v1.Command.settle_account:type_name -> keysteward.fsm.v1.SettleAccount
+	102, // 46: keysteward.fsm.v1.Command.stage_restore:type_name -> keysteward.fsm.v1.StageRestore
+	104, // 47: keysteward.fsm.v1.Command.finish_restore:type_name -> keysteward.fsm.v1.FinishRestore
+	103, // 48: keysteward.fsm.v1.Command.abandon_restore:type_name -> keysteward.fsm.v1.AbandonRestore
+	105, // 49: keysteward.fsm.v1.Command.confirm_restore:type_name -> keysteward.fsm.v1.ConfirmRestore
+	106, // 50: keysteward.fsm.v1.Command.settle_account:type_name -> keysteward.fsm.v1.SettleAccount
 	53,  // 51: keysteward.fsm.v1.Command.confirm_token:type_name -> keysteward.fsm.v1.ConfirmToken
 	54,  // 52: keysteward.fsm.v1.Command.record_act:type_name -> keysteward.fsm.v1.RecordAct
 	36,  // 53: keysteward.fsm.v1.Command.allocate_to_signer:type_name -> keysteward.fsm.v1.AllocateToSigner
@@ -19911,237 +20073,239 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	89,  // 62: keysteward.fsm.v1.Command.observe_imports:type_name -> keysteward.fsm.v1.ObserveImports
 	90,  // 63: keysteward.fsm.v1.Command.waive_deposit:type_name -> keysteward.fsm.v1.WaiveDeposit
 	92,  // 64: keysteward.fsm.v1.Command.erase_keys:type_name -> keysteward.fsm.v1.EraseKeys
-	161, // 65: keysteward.fsm.v1.Command.plan_stake_change:type_name -> keysteward.fsm.v1.PlanStakeChange
-	162, // 66: keysteward.fsm.v1.Command.sign_stake_change:type_name -> keysteward.fsm.v1.SignStakeChange
-	163, // 67: keysteward.fsm.v1.Command.finish_stake_change:type_name -> keysteward.fsm.v1.FinishStakeChange
-	99,  // 68: keysteward.fsm.v1.Command.adopt_more_keys:type_name -> keysteward.fsm.v1.AdoptMoreKeys
-	171, // 69: keysteward.fsm.v1.Command.observe_cluster:type_name -> keysteward.fsm.v1.ObserveCluster
-	28,  // 70: keysteward.fsm.v1.Command.put_pool:type_name -> keysteward.fsm.v1.PutPool
-	29,  // 71: keysteward.fsm.v1.Command.delete_pool:type_name -> keysteward.fsm.v1.DeletePool
-	30,  // 72: keysteward.fsm.v1.Command.move_keys:type_name -> keysteward.fsm.v1.MoveKeys
-	31,  // 73: keysteward.fsm.v1.Command.offer_keys:type_name -> keysteward.fsm.v1.OfferKeys
-	32,  // 74: keysteward.fsm.v1.Command.register_offers:type_name -> keysteward.fsm.v1.RegisterOffers
-	33,  // 75: keysteward.fsm.v1.Command.observe_offers:type_name -> keysteward.fsm.v1.ObserveOffers
-	34,  // 76: keysteward.fsm.v1.Command.approve_deposit:type_name -> keysteward.fsm.v1.ApproveDeposit
-	35,  // 77: keysteward.fsm.v1.Command.set_pool_pod:type_name -> keysteward.fsm.v1.SetPoolPod
-	26,  // 78: keysteward.fsm.v1.Command.allow_exits:type_name -> keysteward.fsm.v1.AllowExits
-	27,  // 79: keysteward.fsm.v1.Command.drop_rejected_exit:type_name -> keysteward.fsm.v1.DropRejectedExit
-	126, // 80: keysteward.fsm.v1.Command.allow_replacements:type_name -> keysteward.fsm.v1.AllowReplacements
-	204, // 81: keysteward.fsm.v1.AllowExits.exits:type_name -> keysteward.fsm.v1.AllowExits.Exit
-	117, // 82: keysteward.fsm.v1.PutPool.settings:type_name -> keysteward.fsm.v1.PoolSettings
-	98,  // 83: keysteward.fsm.v1.RegisterOffers.keys:type_name -> keysteward.fsm.v1.FoundKey
-	98,  // 84: keysteward.fsm.v1.ObserveOffers.found:type_name -> keysteward.fsm.v1.FoundKey
-	122, // 85: keysteward.fsm.v1.SetPoolPod.pod:type_name -> keysteward.fsm.v1.PoolPod
-	138, // 86: keysteward.fsm.v1.AllocateToSigner.pod:type_name -> keysteward.fsm.v1.Pod
-	41,  // 87: keysteward.fsm.v1.DecideSignatures.requests:type_name -> keysteward.fsm.v1.SigningRequest
-	38,  // 88: keysteward.fsm.v1.SetNetwork.network:type_name -> keysteward.fsm.v1.Network
-	145, // 89: keysteward.fsm.v1.SigningRequest.block:type_name -> keysteward.fsm.v1.SignedBlock
-	146, // 90: keysteward.fsm.v1.SigningRequest.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
-	42,  // 91: keysteward.fsm.v1.SigningRequest.signers:type_name -> keysteward.fsm.v1.KeysOfPod
-	138, // 92: keysteward.fsm.v1.KeysOfPod.pod:type_name -> keysteward.fsm.v1.Pod
-	143, // 93: keysteward.fsm.v1.ImportHistory.histories:type_name -> keysteward.fsm.v1.SigningHistory
-	48,  // 94: keysteward.fsm.v1.Checkpoint.confirmed:type_name -> keysteward.fsm.v1.Mark
-	137, // 95: keysteward.fsm.v1.CreateToken.token:type_name -> keysteward.fsm.v1.Token
-	134, // 96: keysteward.fsm.v1.SetMember.member:type_name -> keysteward.fsm.v1.Member
-	10,  // 97: keysteward.fsm.v1.UpdateKeyring.change:type_name -> keysteward.fsm.v1.UpdateKeyring.Change
-	62,  // 98: keysteward.fsm.v1.Reseal.records:type_name -> keysteward.fsm.v1.Resealed
-	138, // 99: keysteward.fsm.v1.Allocate.pod:type_name -> keysteward.fsm.v1.Pod
-	141, // 100: keysteward.fsm.v1.Release.proof:type_name -> keysteward.fsm.v1.Proof
-	67,  // 101: keysteward.fsm.v1.ObservePods.pods:type_name -> keysteward.fsm.v1.PodObservation
-	11,  // 102: keysteward.fsm.v1.PodObservation.kind:type_name -> keysteward.fsm.v1.PodObservation.Kind
-	138, // 103: keysteward.fsm.v1.PodObservation.pod:type_name -> keysteward.fsm.v1.Pod
-	141, // 104: keysteward.fsm.v1.PodObservation.proof:type_name -> keysteward.fsm.v1.Proof
-	138, // 105: keysteward.fsm.v1.RenewLease.pod:type_name -> keysteward.fsm.v1.Pod
-	152, // 106: keysteward.fsm.v1.OpenAccount.account:type_name -> keysteward.fsm.v1.Account
-	72,  // 107: keysteward.fsm.v1.SignDeposits.deposits:type_name -> keysteward.fsm.v1.SignedDeposit
-	150, // 108: keysteward.fsm.v1.SignedDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
-	74,  // 109: keysteward.fsm.v1.ObserveDeposits.observations:type_name -> keysteward.fsm.v1.Observation
-	12,  // 110: keysteward.fsm.v1.Observation.kind:type_name -> keysteward.fsm.v1.Observation.Kind
-	156, // 111: keysteward.fsm.v1.SetDepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	154, // 112: keysteward.fsm.v1.StopAccount.stop:type_name -> keysteward.fsm.v1.Stop
-	150, // 113: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
-	82,  // 114: keysteward.fsm.v1.ImportKeys.keys:type_name -> keysteward.fsm.v1.ImportedKey
-	141, // 115: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
-	205, // 116: keysteward.fsm.v1.ObserveActivity.active:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
-	205, // 117: keysteward.fsm.v1.ObserveActivity.quiet:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
-	13,  // 118: keysteward.fsm.v1.PauseTarget.scope:type_name -> keysteward.fsm.v1.PauseTarget.Scope
-	85,  // 119: keysteward.fsm.v1.Pause.target:type_name -> keysteward.fsm.v1.PauseTarget
-	14,  // 120: keysteward.fsm.v1.Pause.cause:type_name -> keysteward.fsm.v1.Pause.Cause
-	15,  // 121: keysteward.fsm.v1.Pause.block:type_name -> keysteward.fsm.v1.Pause.Block
-	138, // 122: keysteward.fsm.v1.Pause.pods:type_name -> keysteward.fsm.v1.Pod
-	85,  // 123: keysteward.fsm.v1.PauseSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
-	85,  // 124: keysteward.fsm.v1.ResumeSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
-	96,  // 125: keysteward.fsm.v1.ObserveValidators.validators:type_name -> keysteward.fsm.v1.Validator
-	131, // 126: keysteward.fsm.v1.AdoptKeys.search:type_name -> keysteward.fsm.v1.SeedSearch
-	98,  // 127: keysteward.fsm.v1.AdoptKeys.found:type_name -> keysteward.fsm.v1.FoundKey
-	133, // 128: keysteward.fsm.v1.FoundKey.stake:type_name -> keysteward.fsm.v1.Stake
-	98,  // 129: keysteward.fsm.v1.AdoptMoreKeys.found:type_name -> keysteward.fsm.v1.FoundKey
-	141, // 130: keysteward.fsm.v1.ConfirmRestore.proof:type_name -> keysteward.fsm.v1.Proof
-	132, // 131: keysteward.fsm.v1.SeeFinal.block:type_name -> keysteward.fsm.v1.FinalBlock
-	107, // 132: keysteward.fsm.v1.Record.header:type_name -> keysteward.fsm.v1.Header
-	109, // 133: keysteward.fsm.v1.Record.meta:type_name -> keysteward.fsm.v1.Meta
-	134, // 134: keysteward.fsm.v1.Record.member:type_name -> keysteward.fsm.v1.Member
-	136, // 135: keysteward.fsm.v1.Record.secret:type_name -> keysteward.fsm.v1.Secret
-	139, // 136: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
-	140, // 137: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
-	142, // 138: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
-	149, // 139: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
-	152, // 140: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
-	155, // 141: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
-	157, // 142: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
-	108, // 143: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
-	137, // 144: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
-	179, // 145: keysteward.fsm.v1.Record.suspension:type_name -> keysteward.fsm.v1.Suspension
-	180, // 146: keysteward.fsm.v1.Record.person_mark:type_name -> keysteward.fsm.v1.PersonMark
-	165, // 147: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
-	193, // 148: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
-	128, // 149: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
-	143, // 150: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
-	147, // 151: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
-	148, // 152: keysteward.fsm.v1.Record.remote_pod:type_name -> keysteward.fsm.v1.RemotePod
-	86,  // 153: keysteward.fsm.v1.Record.pause:type_name -> keysteward.fsm.v1.Pause
-	158, // 154: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
-	111, // 155: keysteward.fsm.v1.Record.pool:type_name -> keysteward.fsm.v1.Pool
-	120, // 156: keysteward.fsm.v1.Record.deposit_terms:type_name -> keysteward.fsm.v1.DepositTerms
-	121, // 157: keysteward.fsm.v1.Record.offer:type_name -> keysteward.fsm.v1.Offer
-	122, // 158: keysteward.fsm.v1.Record.pool_pod:type_name -> keysteward.fsm.v1.PoolPod
-	113, // 159: keysteward.fsm.v1.Record.last_move:type_name -> keysteward.fsm.v1.LastMove
-	114, // 160: keysteward.fsm.v1.Record.counted_exit:type_name -> keysteward.fsm.v1.CountedExit
-	115, // 161: keysteward.fsm.v1.Record.submitted_exit:type_name -> keysteward.fsm.v1.SubmittedExit
-	116, // 162: keysteward.fsm.v1.Record.observed_credentials:type_name -> keysteward.fsm.v1.ObservedCredentials
-	93,  // 163: keysteward.fsm.v1.Record.erasure:type_name -> keysteward.fsm.v1.Erasure
-	131, // 164: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
-	132, // 165: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
-	38,  // 166: keysteward.fsm.v1.Meta.network:type_name -> keysteward.fsm.v1.Network
-	129, // 167: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
-	48,  // 168: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
-	123, // 169: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
-	127, // 170: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
-	110, // 171: keysteward.fsm.v1.Meta.offers:type_name -> keysteward.fsm.v1.Offers
-	117, // 172: keysteward.fsm.v1.Pool.settings:type_name -> keysteward.fsm.v1.PoolSettings
-	112, // 173: keysteward.fsm.v1.Pool.disputed:type_name -> keysteward.fsm.v1.DisputedPool
-	117, // 174: keysteward.fsm.v1.DisputedPool.backup:type_name -> keysteward.fsm.v1.PoolSettings
-	117, // 175: keysteward.fsm.v1.DisputedPool.discarded:type_name -> keysteward.fsm.v1.PoolSettings
-	118, // 176: keysteward.fsm.v1.PoolSettings.bidding:type_name -> keysteward.fsm.v1.Bidding
-	119, // 177: keysteward.fsm.v1.Bidding.builders:type_name -> keysteward.fsm.v1.Builder
-	138, // 178: keysteward.fsm.v1.PoolPod.pod:type_name -> keysteward.fsm.v1.Pod
-	16,  // 179: keysteward.fsm.v1.PoolPod.state:type_name -> keysteward.fsm.v1.PoolPod.State
-	17,  // 180: keysteward.fsm.v1.PoolPod.work:type_name -> keysteward.fsm.v1.PoolPod.Work
-	125, // 181: keysteward.fsm.v1.Restore.gaps:type_name -> keysteward.fsm.v1.IndexRange
-	124, // 182: keysteward.fsm.v1.Restore.dropped_choices:type_name -> keysteward.fsm.v1.Choice
-	130, // 183: keysteward.fsm.v1.SealState.versions:type_name -> keysteward.fsm.v1.DataKeyUse
-	135, // 184: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
-	2,   // 185: keysteward.fsm.v1.Key.state:type_name -> keysteward.fsm.v1.KeyState
-	138, // 186: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
-	141, // 187: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
-	133, // 188: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
-	3,   // 189: keysteward.fsm.v1.Key.deposit_check:type_name -> keysteward.fsm.v1.DepositCheck
-	138, // 190: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
-	18,  // 191: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
-	19,  // 192: keysteward.fsm.v1.Proof.check:type_name -> keysteward.fsm.v1.Proof.Check
-	138, // 193: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
-	4,   // 194: keysteward.fsm.v1.Allocation.state:type_name -> keysteward.fsm.v1.AllocationState
-	141, // 195: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
-	145, // 196: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
-	146, // 197: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
-	144, // 198: keysteward.fsm.v1.SigningHistory.source_bound:type_name -> keysteward.fsm.v1.SourceBound
-	144, // 199: keysteward.fsm.v1.SigningHistory.outside_bound:type_name -> keysteward.fsm.v1.SourceBound
-	138, // 200: keysteward.fsm.v1.RemotePod.pod:type_name -> keysteward.fsm.v1.Pod
-	5,   // 201: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
-	150, // 202: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
-	151, // 203: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
-	154, // 204: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
-	153, // 205: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
-	156, // 206: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	49,  // 207: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
-	160, // 208: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	20,  // 209: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
-	150, // 210: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
-	6,   // 211: keysteward.fsm.v1.StakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
-	159, // 212: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
-	21,  // 213: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
-	160, // 214: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	159, // 215: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
-	150, // 216: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
-	20,  // 217: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
-	20,  // 218: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
-	6,   // 219: keysteward.fsm.v1.FinishStakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
-	166, // 220: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
-	167, // 221: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
-	169, // 222: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
-	172, // 223: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
-	186, // 224: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
-	187, // 225: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
-	188, // 226: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
-	189, // 227: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
-	182, // 228: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
-	190, // 229: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
-	191, // 230: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
-	192, // 231: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
-	164, // 232: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
-	164, // 233: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
-	168, // 234: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
-	164, // 235: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
-	170, // 236: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
-	7,   // 237: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	206, // 238: keysteward.fsm.v1.KubernetesCluster.kept_namespaces:type_name -> keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
-	170, // 239: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
-	7,   // 240: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	164, // 241: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
-	207, // 242: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	183, // 243: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	208, // 244: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	209, // 245: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	210, // 246: keysteward.fsm.v1.LogicalCloud.annotations:type_name -> keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
-	177, // 247: keysteward.fsm.v1.LogicalCloud.identities:type_name -> keysteward.fsm.v1.Identities
-	8,   // 248: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
-	174, // 249: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
-	184, // 250: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
-	185, // 251: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
-	173, // 252: keysteward.fsm.v1.LogicalCloud.disputed:type_name -> keysteward.fsm.v1.DisputedCloud
-	187, // 253: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
-	188, // 254: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
-	175, // 255: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
-	211, // 256: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
-	176, // 257: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
-	183, // 258: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	212, // 259: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	213, // 260: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	214, // 261: keysteward.fsm.v1.CloudSettings.annotations:type_name -> keysteward.fsm.v1.CloudSettings.AnnotationsEntry
-	178, // 262: keysteward.fsm.v1.CloudUser.identity:type_name -> keysteward.fsm.v1.Identity
-	215, // 263: keysteward.fsm.v1.Identities.users:type_name -> keysteward.fsm.v1.Identities.UsersEntry
-	184, // 264: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	164, // 265: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
-	164, // 266: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
-	164, // 267: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
-	216, // 268: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
-	164, // 269: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	164, // 270: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
-	164, // 271: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	164, // 272: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
-	9,   // 273: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
-	165, // 274: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
-	165, // 275: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
-	22,  // 276: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
-	197, // 277: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	184, // 278: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	199, // 279: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	199, // 280: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	201, // 281: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
-	23,  // 282: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
-	7,   // 283: keysteward.fsm.v1.IdentifyCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	178, // 284: keysteward.fsm.v1.Identities.UsersEntry.value:type_name -> keysteward.fsm.v1.Identity
-	217, // 285: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
-	217, // 286: keysteward.fsm.v1.side:extendee -> google.protobuf.FieldOptions
-	217, // 287: keysteward.fsm.v1.payment:extendee -> google.protobuf.FieldOptions
-	218, // 288: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	0,   // 289: keysteward.fsm.v1.side:type_name -> keysteward.fsm.v1.Side
-	1,   // 290: keysteward.fsm.v1.payment:type_name -> keysteward.fsm.v1.Payment
-	291, // [291:291] is the sub-list for method output_type
-	291, // [291:291] is the sub-list for method input_type
-	289, // [289:291] is the sub-list for extension type_name
-	285, // [285:289] is the sub-list for extension extendee
-	0,   // [0:285] is the sub-list for field type_name
+	95,  // 65: keysteward.fsm.v1.Command.unretire_key:type_name -> keysteward.fsm.v1.UnretireKey
+	163, // 66: keysteward.fsm.v1.Command.plan_stake_change:type_name -> keysteward.fsm.v1.PlanStakeChange
+	164, // 67: keysteward.fsm.v1.Command.sign_stake_change:type_name -> keysteward.fsm.v1.SignStakeChange
+	165, // 68: keysteward.fsm.v1.Command.finish_stake_change:type_name -> keysteward.fsm.v1.FinishStakeChange
+	101, // 69: keysteward.fsm.v1.Command.adopt_more_keys:type_name -> keysteward.fsm.v1.AdoptMoreKeys
+	173, // 70: keysteward.fsm.v1.Command.observe_cluster:type_name -> keysteward.fsm.v1.ObserveCluster
+	28,  // 71: keysteward.fsm.v1.Command.put_pool:type_name -> keysteward.fsm.v1.PutPool
+	29,  // 72: keysteward.fsm.v1.Command.delete_pool:type_name -> keysteward.fsm.v1.DeletePool
+	30,  // 73: keysteward.fsm.v1.Command.move_keys:type_name -> keysteward.fsm.v1.MoveKeys
+	31,  // 74: keysteward.fsm.v1.Command.offer_keys:type_name -> keysteward.fsm.v1.OfferKeys
+	32,  // 75: keysteward.fsm.v1.Command.register_offers:type_name -> keysteward.fsm.v1.RegisterOffers
+	33,  // 76: keysteward.fsm.v1.Command.observe_offers:type_name -> keysteward.fsm.v1.ObserveOffers
+	34,  // 77: keysteward.fsm.v1.Command.approve_deposit:type_name -> keysteward.fsm.v1.ApproveDeposit
+	35,  // 78: keysteward.fsm.v1.Command.set_pool_pod:type_name -> keysteward.fsm.v1.SetPoolPod
+	26,  // 79: keysteward.fsm.v1.Command.allow_exits:type_name -> keysteward.fsm.v1.AllowExits
+	27,  // 80: keysteward.fsm.v1.Command.drop_rejected_exit:type_name -> keysteward.fsm.v1.DropRejectedExit
+	128, // 81: keysteward.fsm.v1.Command.allow_replacements:type_name -> keysteward.fsm.v1.AllowReplacements
+	206, // 82: keysteward.fsm.v1.AllowExits.exits:type_name -> keysteward.fsm.v1.AllowExits.Exit
+	119, // 83: keysteward.fsm.v1.PutPool.settings:type_name -> keysteward.fsm.v1.PoolSettings
+	100, // 84: keysteward.fsm.v1.RegisterOffers.keys:type_name -> keysteward.fsm.v1.FoundKey
+	100, // 85: keysteward.fsm.v1.ObserveOffers.found:type_name -> keysteward.fsm.v1.FoundKey
+	124, // 86: keysteward.fsm.v1.SetPoolPod.pod:type_name -> keysteward.fsm.v1.PoolPod
+	140, // 87: keysteward.fsm.v1.AllocateToSigner.pod:type_name -> keysteward.fsm.v1.Pod
+	41,  // 88: keysteward.fsm.v1.DecideSignatures.requests:type_name -> keysteward.fsm.v1.SigningRequest
+	38,  // 89: keysteward.fsm.v1.SetNetwork.network:type_name -> keysteward.fsm.v1.Network
+	147, // 90: keysteward.fsm.v1.SigningRequest.block:type_name -> keysteward.fsm.v1.SignedBlock
+	148, // 91: keysteward.fsm.v1.SigningRequest.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
+	42,  // 92: keysteward.fsm.v1.SigningRequest.signers:type_name -> keysteward.fsm.v1.KeysOfPod
+	140, // 93: keysteward.fsm.v1.KeysOfPod.pod:type_name -> keysteward.fsm.v1.Pod
+	145, // 94: keysteward.fsm.v1.ImportHistory.histories:type_name -> keysteward.fsm.v1.SigningHistory
+	48,  // 95: keysteward.fsm.v1.Checkpoint.confirmed:type_name -> keysteward.fsm.v1.Mark
+	139, // 96: keysteward.fsm.v1.CreateToken.token:type_name -> keysteward.fsm.v1.Token
+	136, // 97: keysteward.fsm.v1.SetMember.member:type_name -> keysteward.fsm.v1.Member
+	10,  // 98: keysteward.fsm.v1.UpdateKeyring.change:type_name -> keysteward.fsm.v1.UpdateKeyring.Change
+	62,  // 99: keysteward.fsm.v1.Reseal.records:type_name -> keysteward.fsm.v1.Resealed
+	140, // 100: keysteward.fsm.v1.Allocate.pod:type_name -> keysteward.fsm.v1.Pod
+	143, // 101: keysteward.fsm.v1.Release.proof:type_name -> keysteward.fsm.v1.Proof
+	67,  // 102: keysteward.fsm.v1.ObservePods.pods:type_name -> keysteward.fsm.v1.PodObservation
+	11,  // 103: keysteward.fsm.v1.PodObservation.kind:type_name -> keysteward.fsm.v1.PodObservation.Kind
+	140, // 104: keysteward.fsm.v1.PodObservation.pod:type_name -> keysteward.fsm.v1.Pod
+	143, // 105: keysteward.fsm.v1.PodObservation.proof:type_name -> keysteward.fsm.v1.Proof
+	140, // 106: keysteward.fsm.v1.RenewLease.pod:type_name -> keysteward.fsm.v1.Pod
+	154, // 107: keysteward.fsm.v1.OpenAccount.account:type_name -> keysteward.fsm.v1.Account
+	72,  // 108: keysteward.fsm.v1.SignDeposits.deposits:type_name -> keysteward.fsm.v1.SignedDeposit
+	152, // 109: keysteward.fsm.v1.SignedDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
+	74,  // 110: keysteward.fsm.v1.ObserveDeposits.observations:type_name -> keysteward.fsm.v1.Observation
+	12,  // 111: keysteward.fsm.v1.Observation.kind:type_name -> keysteward.fsm.v1.Observation.Kind
+	158, // 112: keysteward.fsm.v1.SetDepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	156, // 113: keysteward.fsm.v1.StopAccount.stop:type_name -> keysteward.fsm.v1.Stop
+	152, // 114: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
+	82,  // 115: keysteward.fsm.v1.ImportKeys.keys:type_name -> keysteward.fsm.v1.ImportedKey
+	143, // 116: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
+	207, // 117: keysteward.fsm.v1.ObserveActivity.active:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
+	207, // 118: keysteward.fsm.v1.ObserveActivity.quiet:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
+	13,  // 119: keysteward.fsm.v1.PauseTarget.scope:type_name -> keysteward.fsm.v1.PauseTarget.Scope
+	85,  // 120: keysteward.fsm.v1.Pause.target:type_name -> keysteward.fsm.v1.PauseTarget
+	14,  // 121: keysteward.fsm.v1.Pause.cause:type_name -> keysteward.fsm.v1.Pause.Cause
+	15,  // 122: keysteward.fsm.v1.Pause.block:type_name -> keysteward.fsm.v1.Pause.Block
+	140, // 123: keysteward.fsm.v1.Pause.pods:type_name -> keysteward.fsm.v1.Pod
+	85,  // 124: keysteward.fsm.v1.PauseSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
+	85,  // 125: keysteward.fsm.v1.ResumeSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
+	98,  // 126: keysteward.fsm.v1.ObserveValidators.validators:type_name -> keysteward.fsm.v1.Validator
+	133, // 127: keysteward.fsm.v1.AdoptKeys.search:type_name -> keysteward.fsm.v1.SeedSearch
+	100, // 128: keysteward.fsm.v1.AdoptKeys.found:type_name -> keysteward.fsm.v1.FoundKey
+	135, // 129: keysteward.fsm.v1.FoundKey.stake:type_name -> keysteward.fsm.v1.Stake
+	100, // 130: keysteward.fsm.v1.AdoptMoreKeys.found:type_name -> keysteward.fsm.v1.FoundKey
+	143, // 131: keysteward.fsm.v1.ConfirmRestore.proof:type_name -> keysteward.fsm.v1.Proof
+	134, // 132: keysteward.fsm.v1.SeeFinal.block:type_name -> keysteward.fsm.v1.FinalBlock
+	109, // 133: keysteward.fsm.v1.Record.header:type_name -> keysteward.fsm.v1.Header
+	111, // 134: keysteward.fsm.v1.Record.meta:type_name -> keysteward.fsm.v1.Meta
+	136, // 135: keysteward.fsm.v1.Record.member:type_name -> keysteward.fsm.v1.Member
+	138, // 136: keysteward.fsm.v1.Record.secret:type_name -> keysteward.fsm.v1.Secret
+	141, // 137: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
+	142, // 138: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
+	144, // 139: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
+	151, // 140: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
+	154, // 141: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
+	157, // 142: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
+	159, // 143: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
+	110, // 144: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
+	139, // 145: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
+	181, // 146: keysteward.fsm.v1.Record.suspension:type_name -> keysteward.fsm.v1.Suspension
+	182, // 147: keysteward.fsm.v1.Record.person_mark:type_name -> keysteward.fsm.v1.PersonMark
+	167, // 148: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
+	195, // 149: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
+	130, // 150: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
+	145, // 151: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
+	149, // 152: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
+	150, // 153: keysteward.fsm.v1.Record.remote_pod:type_name -> keysteward.fsm.v1.RemotePod
+	86,  // 154: keysteward.fsm.v1.Record.pause:type_name -> keysteward.fsm.v1.Pause
+	160, // 155: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
+	113, // 156: keysteward.fsm.v1.Record.pool:type_name -> keysteward.fsm.v1.Pool
+	122, // 157: keysteward.fsm.v1.Record.deposit_terms:type_name -> keysteward.fsm.v1.DepositTerms
+	123, // 158: keysteward.fsm.v1.Record.offer:type_name -> keysteward.fsm.v1.Offer
+	124, // 159: keysteward.fsm.v1.Record.pool_pod:type_name -> keysteward.fsm.v1.PoolPod
+	115, // 160: keysteward.fsm.v1.Record.last_move:type_name -> keysteward.fsm.v1.LastMove
+	116, // 161: keysteward.fsm.v1.Record.counted_exit:type_name -> keysteward.fsm.v1.CountedExit
+	117, // 162: keysteward.fsm.v1.Record.submitted_exit:type_name -> keysteward.fsm.v1.SubmittedExit
+	118, // 163: keysteward.fsm.v1.Record.observed_credentials:type_name -> keysteward.fsm.v1.ObservedCredentials
+	93,  // 164: keysteward.fsm.v1.Record.erasure:type_name -> keysteward.fsm.v1.Erasure
+	94,  // 165: keysteward.fsm.v1.Record.undone_import:type_name -> keysteward.fsm.v1.UndoneImport
+	133, // 166: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
+	134, // 167: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
+	38,  // 168: keysteward.fsm.v1.Meta.network:type_name -> keysteward.fsm.v1.Network
+	131, // 169: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
+	48,  // 170: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
+	125, // 171: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
+	129, // 172: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
+	112, // 173: keysteward.fsm.v1.Meta.offers:type_name -> keysteward.fsm.v1.Offers
+	119, // 174: keysteward.fsm.v1.Pool.settings:type_name -> keysteward.fsm.v1.PoolSettings
+	114, // 175: keysteward.fsm.v1.Pool.disputed:type_name -> keysteward.fsm.v1.DisputedPool
+	119, // 176: keysteward.fsm.v1.DisputedPool.backup:type_name -> keysteward.fsm.v1.PoolSettings
+	119, // 177: keysteward.fsm.v1.DisputedPool.discarded:type_name -> keysteward.fsm.v1.PoolSettings
+	120, // 178: keysteward.fsm.v1.PoolSettings.bidding:type_name -> keysteward.fsm.v1.Bidding
+	121, // 179: keysteward.fsm.v1.Bidding.builders:type_name -> keysteward.fsm.v1.Builder
+	140, // 180: keysteward.fsm.v1.PoolPod.pod:type_name -> keysteward.fsm.v1.Pod
+	16,  // 181: keysteward.fsm.v1.PoolPod.state:type_name -> keysteward.fsm.v1.PoolPod.State
+	17,  // 182: keysteward.fsm.v1.PoolPod.work:type_name -> keysteward.fsm.v1.PoolPod.Work
+	127, // 183: keysteward.fsm.v1.Restore.gaps:type_name -> keysteward.fsm.v1.IndexRange
+	126, // 184: keysteward.fsm.v1.Restore.dropped_choices:type_name -> keysteward.fsm.v1.Choice
+	132, // 185: keysteward.fsm.v1.SealState.versions:type_name -> keysteward.fsm.v1.DataKeyUse
+	137, // 186: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
+	2,   // 187: keysteward.fsm.v1.Key.state:type_name -> keysteward.fsm.v1.KeyState
+	140, // 188: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
+	143, // 189: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
+	135, // 190: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
+	3,   // 191: keysteward.fsm.v1.Key.deposit_check:type_name -> keysteward.fsm.v1.DepositCheck
+	140, // 192: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
+	18,  // 193: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
+	19,  // 194: keysteward.fsm.v1.Proof.check:type_name -> keysteward.fsm.v1.Proof.Check
+	140, // 195: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
+	4,   // 196: keysteward.fsm.v1.Allocation.state:type_name -> keysteward.fsm.v1.AllocationState
+	143, // 197: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
+	147, // 198: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
+	148, // 199: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
+	146, // 200: keysteward.fsm.v1.SigningHistory.source_bound:type_name -> keysteward.fsm.v1.SourceBound
+	146, // 201: keysteward.fsm.v1.SigningHistory.outside_bound:type_name -> keysteward.fsm.v1.SourceBound
+	140, // 202: keysteward.fsm.v1.RemotePod.pod:type_name -> keysteward.fsm.v1.Pod
+	5,   // 203: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
+	152, // 204: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
+	153, // 205: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
+	156, // 206: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
+	155, // 207: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
+	158, // 208: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	49,  // 209: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
+	162, // 210: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	20,  // 211: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
+	152, // 212: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
+	6,   // 213: keysteward.fsm.v1.StakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
+	161, // 214: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	21,  // 215: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
+	162, // 216: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	161, // 217: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	152, // 218: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
+	20,  // 219: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
+	20,  // 220: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
+	6,   // 221: keysteward.fsm.v1.FinishStakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
+	168, // 222: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
+	169, // 223: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
+	171, // 224: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
+	174, // 225: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
+	188, // 226: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
+	189, // 227: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
+	190, // 228: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
+	191, // 229: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
+	184, // 230: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
+	192, // 231: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
+	193, // 232: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
+	194, // 233: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
+	166, // 234: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
+	166, // 235: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
+	170, // 236: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
+	166, // 237: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
+	172, // 238: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	7,   // 239: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	208, // 240: keysteward.fsm.v1.KubernetesCluster.kept_namespaces:type_name -> keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
+	172, // 241: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	7,   // 242: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	166, // 243: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
+	209, // 244: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	185, // 245: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	210, // 246: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	211, // 247: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	212, // 248: keysteward.fsm.v1.LogicalCloud.annotations:type_name -> keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
+	179, // 249: keysteward.fsm.v1.LogicalCloud.identities:type_name -> keysteward.fsm.v1.Identities
+	8,   // 250: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
+	176, // 251: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
+	186, // 252: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
+	187, // 253: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
+	175, // 254: keysteward.fsm.v1.LogicalCloud.disputed:type_name -> keysteward.fsm.v1.DisputedCloud
+	189, // 255: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
+	190, // 256: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
+	177, // 257: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
+	213, // 258: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
+	178, // 259: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
+	185, // 260: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	214, // 261: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	215, // 262: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	216, // 263: keysteward.fsm.v1.CloudSettings.annotations:type_name -> keysteward.fsm.v1.CloudSettings.AnnotationsEntry
+	180, // 264: keysteward.fsm.v1.CloudUser.identity:type_name -> keysteward.fsm.v1.Identity
+	217, // 265: keysteward.fsm.v1.Identities.users:type_name -> keysteward.fsm.v1.Identities.UsersEntry
+	186, // 266: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	166, // 267: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
+	166, // 268: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
+	166, // 269: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
+	218, // 270: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
+	166, // 271: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	166, // 272: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
+	166, // 273: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	166, // 274: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
+	9,   // 275: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
+	167, // 276: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
+	167, // 277: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
+	22,  // 278: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
+	199, // 279: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	186, // 280: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	201, // 281: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	201, // 282: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	203, // 283: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
+	23,  // 284: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
+	7,   // 285: keysteward.fsm.v1.IdentifyCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	180, // 286: keysteward.fsm.v1.Identities.UsersEntry.value:type_name -> keysteward.fsm.v1.Identity
+	219, // 287: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
+	219, // 288: keysteward.fsm.v1.side:extendee -> google.protobuf.FieldOptions
+	219, // 289: keysteward.fsm.v1.payment:extendee -> google.protobuf.FieldOptions
+	220, // 290: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	0,   // 291: keysteward.fsm.v1.side:type_name -> keysteward.fsm.v1.Side
+	1,   // 292: keysteward.fsm.v1.payment:type_name -> keysteward.fsm.v1.Payment
+	293, // [293:293] is the sub-list for method output_type
+	293, // [293:293] is the sub-list for method input_type
+	291, // [291:293] is the sub-list for extension type_name
+	287, // [287:291] is the sub-list for extension extendee
+	0,   // [0:287] is the sub-list for field type_name
 }
 
 func init() { file_fsm_fsmpb_fsm_proto_init() }
@@ -20213,6 +20377,7 @@ func file_fsm_fsmpb_fsm_proto_init() {
 		(*Command_ObserveImports)(nil),
 		(*Command_WaiveDeposit)(nil),
 		(*Command_EraseKeys)(nil),
+		(*Command_UnretireKey)(nil),
 		(*Command_PlanStakeChange)(nil),
 		(*Command_SignStakeChange)(nil),
 		(*Command_FinishStakeChange)(nil),
@@ -20230,7 +20395,7 @@ func file_fsm_fsmpb_fsm_proto_init() {
 		(*Command_DropRejectedExit)(nil),
 		(*Command_AllowReplacements)(nil),
 	}
-	file_fsm_fsmpb_fsm_proto_msgTypes[82].OneofWrappers = []any{
+	file_fsm_fsmpb_fsm_proto_msgTypes[84].OneofWrappers = []any{
 		(*Record_Header)(nil),
 		(*Record_Meta)(nil),
 		(*Record_Member)(nil),
@@ -20263,8 +20428,9 @@ func file_fsm_fsmpb_fsm_proto_init() {
 		(*Record_SubmittedExit)(nil),
 		(*Record_ObservedCredentials)(nil),
 		(*Record_Erasure)(nil),
+		(*Record_UndoneImport)(nil),
 	}
-	file_fsm_fsmpb_fsm_proto_msgTypes[141].OneofWrappers = []any{
+	file_fsm_fsmpb_fsm_proto_msgTypes[143].OneofWrappers = []any{
 		(*Object_Project)(nil),
 		(*Object_Provider)(nil),
 		(*Object_Cluster)(nil),
@@ -20284,7 +20450,7 @@ func file_fsm_fsmpb_fsm_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_fsmpb_fsm_proto_rawDesc), len(file_fsm_fsmpb_fsm_proto_rawDesc)),
 			NumEnums:      24,
-			NumMessages:   193,
+			NumMessages:   195,
 			NumExtensions: 4,
 			NumServices:   0,
 		},

@@ -325,6 +325,19 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 		"use the remote signer (keysteward allocate --remote-signer), " +
 		"or have an admin of the whole cluster change the pool",
 
+	// Undoing a retirement
+	"unretire-deleted-pool": "key {key} is in pool {pool}, which was deleted: move the key with keysteward keys " +
+		"move, or apply that pool again",
+	"unretire-ended": "the validator of key {key} has the status {status}, so the key stays retired",
+	"unretire-exported": "key {key} was exported, and may sign elsewhere: stop that validator, and import its " +
+		"keystore with keysteward keys import",
+	"unretire-front-run": "the validator of key {key} belongs to another owner, who also has the key's secret: " +
+		"the key returns only if you import its keystore",
+	"unretire-other-reason": "key {key} was retired by the cluster ({reason}): " +
+		"only an operator's retirement can be undone",
+	"unretire-unpaid": "key {key} has no final deposit, so it has no validator to run: " +
+		"if its deposit is pending, repeat the command once that is final",
+
 	// Pools
 	"former-pool-deleted": "key {key} was in pool {pool}, which was deleted: name its new pool with --pool, " +
 		"or apply the deleted pool again; --pool default needs keysteward 0.8.0 or later",

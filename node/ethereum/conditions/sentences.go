@@ -24,6 +24,9 @@ const (
 )
 
 var sentences = [conditionCount]sentence{
+	restoreOpen: {
+		code: "restore-open", text: "a restore is not confirmed", advice: "see keysteward restore status",
+	},
 	erased: {
 		code: "erased", text: "the key's secret was erased", advice: "only the holder of its keystore can sign with it",
 	},
@@ -98,8 +101,7 @@ var sentences = [conditionCount]sentence{
 	},
 	imported: {
 		code: Imported, text: "the key was imported",
-		advice: "the mnemonic cannot restore its secret, " +
-			"and without another keystore its validator can neither attest nor exit",
+		advice: "the mnemonic cannot restore its secret, so only an admin can bring it back",
 	},
 	inKeystore: {
 		code: "keystore-in-pod", text: "pod {} has the keystore, and signs with it until it is stopped",
