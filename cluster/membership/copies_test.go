@@ -2,8 +2,10 @@ package membership
 
 import (
 	"log/slog"
+	"net/http"
 	"os"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -294,6 +296,29 @@ func TestSoleVoterBehindNATOutlastsItsOldMachine(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The flags name a wrong port. If the node stored it, it would wait for that program once the flags
+// are corrected.
+func TestSoleVoterStoresNoAddressOfAnotherProgram(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		old, moved := withSoleVoterBehindNAT(t, nil)
+		other := &http.Server{Handler: http.NotFoundHandler(), ReadHeaderTimeout: time.Second}
+		listener := rafttest.Listen(t, moved.advertised)
+		var serving sync.WaitGroup
+		serving.Go(func() { _ = other.Serve(listener) })
+		defer serving.Wait()
+		defer other.Close()
+
+		moved.up()
+		never(t, func() bool { return !moved.hasStored(old.address) }, time.Minute, discoveryInterval/5)
+		moved.down()
+		moved.advertised = moved.address
+		moved.peers = []string{"n1=" + moved.address}
+		moved.up()
+		eventually(t, "the corrected address", func() bool { return moved.hasStored(moved.address) })
+	})
 }
 
 func TestSoleVoterBehindNATStopsIfItsOldMachineStillRuns(t *testing.T) {

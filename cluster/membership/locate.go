@@ -85,8 +85,9 @@ func (p *peerProtocol) locate(ctx context.Context, m node.Member, listed string,
 				p.listedUnderAlias.Store(m.ID, m.Address)
 			}
 			moved, obstacle = p.hasMoved(ctx, m, address, id, address == listed)
-		case onlyVoter && address == p.address:
-			// Behind NAT, a node may not reach its own address, and no other voter can check it.
+		case onlyVoter && address == p.address && errors.Is(err, link.ErrVacant):
+			// Behind NAT, a node may not reach its own address, and no other voter can check it. An
+			// address at which another program answers is a mistake, and could not be left again.
 			moved, obstacle = p.hasMoved(ctx, m, address, Identity{Raft: address}, false)
 		}
 		if moved {
