@@ -64,15 +64,21 @@ func (s *Sealer) Controller() node.Controller {
 
 func (s *Sealer) maintain(ctx context.Context, p Proposer) error {
 	logged := ""
+	defer s.noteRotation(nil)
 	for ctx.Err() == nil {
 		changed := p.View().WatchSecrets()
-		switch more, err := s.maintainOnce(ctx, p); {
+		more, err := s.maintainOnce(ctx, p)
+		retryPause := errorPause
+		if s.noteRotation(err) {
+			retryPause = checkPause // This can last, and a KMS charges for each call.
+		}
+		switch {
 		case err != nil:
 			if text := err.Error(); text != logged && ctx.Err() == nil {
 				s.log.Warn("keyring maintenance failed: retrying", "error", err)
 				logged = text
 			}
-			timer, cancel := context.WithTimeout(ctx, errorPause)
+			timer, cancel := context.WithTimeout(ctx, retryPause)
 			<-timer.Done()
 			cancel()
 		case more:

@@ -2,6 +2,7 @@ package seal
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -42,11 +43,27 @@ func (s *Sealer) Check(view *fsm.View) node.Check {
 	if len(waiting) > 0 {
 		c.Detail += "; not added yet: " + strings.Join(waiting, ", ")
 	}
+	if s.unfinishedRotation != nil {
+		c.OK = false
+		c.Detail += "; " + s.unfinishedRotation.Error()
+	}
 	if usable == 0 && len(wraps) > 0 {
 		c.OK = false
 		c.Detail += "; this node would be sealed after a restart"
 	}
 	return c
+}
+
+// noteRotation remembers the result of the leader's maintenance for [Sealer.Check], and reports
+// whether a rotation in a KMS is unfinished.
+func (s *Sealer) noteRotation(err error) (unfinished bool) {
+	if !errors.Is(err, errKMSVersions) {
+		err = nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unfinishedRotation = err
+	return err != nil
 }
 
 // unavailableCount returns how many of this node's keys were unavailable at the last check.

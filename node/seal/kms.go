@@ -108,8 +108,8 @@ func (k kmsKEK) Wrap(ctx context.Context, _ string, plaintext, additional []byte
 			return err
 		}
 		if answer.GetKeyId() != status.GetKeyId() {
-			return fmt.Errorf("%w: it reports version %s of its key, but encrypted with %s: keep both enabled",
-				errKMSAnswer, quote(status.GetKeyId()), quote(answer.GetKeyId()))
+			return fmt.Errorf("%w: it reports %s, but encrypted with %s: keep both enabled until they agree",
+				errKMSVersions, quote(status.GetKeyId()), quote(answer.GetKeyId()))
 		}
 		envelope = kmsEnvelope{
 			Version:     kmsEnvelopeVersion,
@@ -176,6 +176,8 @@ var (
 	errKMSHealth = errors.New("KMS plugin is unhealthy")
 	errKMSAnswer = errors.New("KMS plugin violates the protocol")
 	errKMSCall   = errors.New("KMS plugin call failed")
+	// errKMSVersions says that the plugin's status and its encryption have different key IDs.
+	errKMSVersions = errors.New("KMS plugin uses two versions of its key")
 	// errKMSRefused says that the plugin was reached, and answered with an error.
 	errKMSRefused = fmt.Errorf("%w", errKMSCall)
 )

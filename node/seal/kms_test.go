@@ -123,6 +123,27 @@ func TestRootKeyIsRewrappedIfTheRecordedVersionDidNotEncrypt(t *testing.T) {
 	intact(t, s.View(), NewSealer(nil, plugin.kek()))
 }
 
+func TestUnfinishedKMSRotationFailsTheLeadersCheck(t *testing.T) {
+	t.Parallel()
+	plugin := startPlugin(t)
+	s, v := newSolo(t, plugin.kek())
+	plugin.set(func(s *pluginState) {
+		s.KeyID = "key-2"
+		s.Fault = "former key ID"
+	})
+	v.identify(t.Context(), stateWith(t, nil))
+	require.True(t, v.Check(s.View()).OK)
+
+	ctx, endLeadership := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() { ended <- v.maintain(ctx, s) }()
+	require.Eventually(t, func() bool { return !v.Check(s.View()).OK }, time.Minute, 5*time.Millisecond)
+	require.Contains(t, v.Check(s.View()).Detail, `it reports "key-2", but encrypted with "key-0": keep both enabled`)
+	endLeadership()
+	require.NoError(t, <-ended)
+	require.True(t, v.Check(s.View()).OK)
+}
+
 func TestBackupOfARetiredKMSKeyIsRefused(t *testing.T) {
 	t.Parallel()
 	plugin := startPlugin(t)
