@@ -149,7 +149,13 @@ func TestRefusedVotesOutweighTheHealthyChainOfOtherBeaconNodes(t *testing.T) {
 			reason string
 			ago    time.Duration
 			warns  bool
-		}{{"paused", 0, false}, {"low-watermark", 0, true}, {"low-watermark", 2 * simEpoch, false}} {
+		}{
+			{"paused", 0, false},
+			{"low-watermark", 0, true},
+			{"low-watermark", 2 * simEpoch, false},
+			{"slashable", 0, true},
+			{"slashable", 2 * simEpoch, false},
+		} {
 			refusals.Store(&[]wire.SigningRefusals{{Reason: tc.reason, Last: time.Now().Add(-tc.ago)}})
 			ctx, cancel := context.WithTimeout(w.Context(), 11*time.Second)
 			reports.Run(ctx, w.node.Status)

@@ -44,20 +44,19 @@ func Waits(view *fsm.View, h *fsmpb.SigningHistory, chain beacon.Finality) bool 
 	return staysBelow && chain.Head >= watermark && view.IsWithSigner(view.Key(h.GetPubkey()))
 }
 
-// RefusesVotes reports whether the signer is refusing votes because their source is below an
-// assumed one. A pod then follows a chain that has justified too little, so a healthy chain at
-// other beacon nodes must silence no warning.
+// RefusesVotes reports whether the signer may be refusing votes because their source is below a
+// signed or assumed one. A pod then follows a chain that has justified too little, so a healthy
+// chain at other beacon nodes must silence no warning.
 func RefusesVotes(
 	view *fsm.View, refusals []wire.SigningRefusals, genesis time.Time, epoch time.Duration, now time.Time,
 ) bool {
-	var last time.Time
-	for _, r := range refusals {
-		if r.Reason == string(signerreason.LowWatermark) && r.Last.After(last) {
-			last = r.Last
-		}
-	}
 	// A key votes once in an epoch, so a lasting cause has a refusal in the last two.
-	if epoch == 0 || now.Sub(last) > graceEpochs*epoch {
+	isRecent := func(at time.Time) bool { return epoch > 0 && now.Sub(at) <= graceEpochs*epoch }
+	if isRecent(lastRefusal(refusals, signerreason.Slashable)) {
+		return true
+	}
+	last := lastRefusal(refusals, signerreason.LowWatermark)
+	if !isRecent(last) {
 		return false
 	}
 	// Up to the watermark's epoch, the same code refuses votes whatever their source. The first
@@ -66,6 +65,15 @@ func RefusesVotes(
 	return slices.ContainsFunc(view.AssumedAbove(0), func(h *fsmpb.SigningHistory) bool {
 		return refusedIn > h.GetAttestation().GetTarget() && view.IsWithSigner(view.Key(h.GetPubkey()))
 	})
+}
+
+func lastRefusal(refusals []wire.SigningRefusals, reason signerreason.Code) (last time.Time) {
+	for _, r := range refusals {
+		if r.Reason == string(reason) && r.Last.After(last) {
+			last = r.Last
+		}
+	}
+	return last
 }
 
 // Cause explains the wait.
