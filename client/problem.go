@@ -19,6 +19,7 @@ const (
 	TypeStaleStop      = "stale-stop"
 	TypeSeedExists     = "seed-exists"
 	TypeStaleRecipient = "stale-recipient"
+	TypeNoKeysLeft     = "no-keys-left"
 	TypePoolShort      = "pool-short"
 	TypeCustodyFixed   = "custody-fixed"
 	TypeNotTheHolder   = "not-the-holder"

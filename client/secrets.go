@@ -52,8 +52,8 @@ func checkAllocation(clusterID string, asked wire.AllocationRequest, minFence in
 			ErrAnswer, cmp.Or(a.Pool, DefaultPool), cmp.Or(asked.Pool, DefaultPool))
 	case a.State != wire.AllocationStateHeld:
 		return fmt.Errorf("%w: allocation in state %s, expected %s", ErrAnswer, a.State, wire.AllocationStateHeld)
-	case int64(len(a.Keys)) < asked.Keys:
-		return fmt.Errorf("%w: %d keys, expected %d", ErrAnswer, len(a.Keys), asked.Keys)
+	case len(a.Keys) == 0, int64(len(a.Keys)+a.LostKeys) < asked.Keys:
+		return fmt.Errorf("%w: %d keys, expected %d", ErrAnswer, len(a.Keys), asked.Keys-int64(a.LostKeys))
 	case a.Fence < minFence:
 		return fmt.Errorf("%w: it has fencing token %d, but an earlier answer had %d: the server's state is outdated",
 			ErrAnswer, a.Fence, minFence)

@@ -61,7 +61,7 @@ func (c *Client) checkStillHeld(
 		return retired, err
 	}
 	p := status.Pending
-	if status.Allocation.PodUID == "" && p.PodUID == asked.PodUID && int64(p.Keys) >= asked.Keys {
+	if status.Allocation.PodUID == "" && p.PodUID == asked.PodUID && int64(p.Keys+p.LostKeys) >= asked.Keys {
 		return retired, nil
 	}
 	podKeys := map[string]bool{}

@@ -61,6 +61,8 @@ var onRecord = map[protoreflect.Name]string{
 	"observe_pods": "",
 	"renew_lease":  "", // only the start of a lease
 
+	"clear_lost_keys": "",
+
 	"drop_rejected_exit": "follows the record of the failed exit",
 
 	"adopt_keys": "", // each key that is adopted, and the end of the search
@@ -152,6 +154,10 @@ func auditedState(v *View) [sha256.Size]byte {
 		case *fsmpb.Record_ObservedCredentials, *fsmpb.Record_SubmittedExit:
 			// These rows only mirror the chain, so their changes need no audit record.
 			continue
+		case *fsmpb.Record_LostKeys:
+			if r.LostKeys.GetCount() == 0 {
+				continue
+			}
 		case *fsmpb.Record_Meta:
 			r.Meta = &fsmpb.Meta{
 				Restore:      r.Meta.GetRestore(),
@@ -226,6 +232,7 @@ func requireOnRecord(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Result
 	}
 	answer, _ := res.Value.(Allocated)
 	disclosed := c.GetAllocate().GetDisclose() && res.Refusal == nil && answer.Withheld == nil &&
+		answer.NoneLeft == nil &&
 		after.requests[c.GetAllocate().GetPod().FullName()].GetPod().GetUid() != c.GetAllocate().GetPod().GetUid()
 	require.Len(t, of(left, "key.disclose"), map[bool]int{true: 1}[disclosed], "%v\n%+v", c, res.Value)
 }

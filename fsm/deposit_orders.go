@@ -59,6 +59,10 @@ func (v *View) unplannedSpares() int {
 	if !v.RestoreOpen() {
 		return lacking
 	}
+	if importedKeysAreDue.holdsIn(v.Meta()) && lacking > 0 {
+		// These keys are due already, so the loop must not subtract them again.
+		lacking += awaitedKeys(v.txn, v.Meta(), 0)
+	}
 	for _, pool := range poolsAwaitedBy(0) {
 		lacking -= countWithPrefix(v.txn, tableKeys, indexAwaitsOperator, poolKey(pool))
 	}

@@ -85,6 +85,7 @@ func (w *entryTxn) putKey(k *fsmpb.Key) {
 	}
 	w.meta.KeyCounts[k.GetState()]++
 	w.keys().markKeyChanged(old, k)
+	w.keys().uncountReturnedKey(old, k)
 	mustInsert(w.txn, tableKeys, k)
 }
 

@@ -38,6 +38,7 @@ func (v *View) Check() error {
 	c.checkCountedExits()
 	c.checkSubmittedExits()
 	c.checkErasures()
+	c.checkLostKeys()
 	return errors.Join(c.violations...)
 }
 

@@ -22,26 +22,32 @@ type Allocated struct {
 	// Withheld is set if the pod holds its keys but must not get their secrets now. The audit log
 	// then records no disclosure of the keys.
 	Withheld *Refusal
+	// Lost is the number of lost keys that were subtracted from the request.
+	Lost uint32
+	// NoneLeft is set if no key remains after that. It is not the command's refusal, because the
+	// command still withdraws the pod's pending request.
+	NoneLeft *Refusal
 }
 
-// allocate gives the pod at least as many keys as it asks for, or stores a request for the missing
-// ones. Repeating the command reuses that request and plans no further deposits. The result is
-// [Allocated].
+// allocate gives the pod at least as many keys as it asks for, less those that it has lost, or
+// stores a request for the missing ones. That request replaces the pod's pending one. Repeating the
+// command plans no further deposits. The result is [Allocated].
 func (w keyTxn) allocate(c *fsmpb.Allocate) Result {
 	return w.allocateKeys(keyRequest{Allocate: c})
 }
 
 func (w keyTxn) allocateKeys(c keyRequest) Result {
 	p := c.GetPod()
-	n := c.GetKeys()
+	asked := c.GetKeys()
 	if refusal := checkPod(p); refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	if n == 0 || n > MaxKeysPerPod {
-		return Result{Refusal: refuseKeyCountInvalid(n, MaxKeysPerPod)}
+	if asked == 0 || asked > MaxKeysPerPod {
+		return Result{Refusal: refuseKeyCountInvalid(asked, MaxKeysPerPod)}
 	}
 	pool, refusal := w.pools().requirePool(c.GetPool())
 	c.pool = pool.GetId()
+	c = w.withoutLostKeys(c)
 	refusal = cmp.Or(refusal, w.signing().checkCustody(c), w.pools().checkPoolOfRequest(c, pool), w.checkFreeKeys(c))
 	if refusal == nil && c.shrink {
 		refusal = w.pools().shrink(c)
@@ -49,23 +55,17 @@ func (w keyTxn) allocateKeys(c keyRequest) Result {
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	w.markPoolChanged(c.pool)
-	held := w.allocation(p)
-	if held.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
-		w.markQuarantineChanged(held)
-	}
-	switch {
-	case held == nil:
-		w.requestKeys(c, n)
-	case held.GetPod().GetUid() != p.GetUid():
-		w.requestFromPredecessor(held, c)
-	default:
-		held = w.resumeHolding(held)
-		if has := count32(held.GetKeys()); n > has {
-			w.requestKeys(c, n-has)
+	lost := asked - c.GetKeys()
+	w.useUpLostKeys(c, lost)
+	if c.GetKeys() == 0 {
+		if r := w.request(p); r != nil {
+			w.withdrawRequest(r)
 		}
+		noneLeft := refuseNoKeysLeft(p.FullName(), plural(int(asked), "key"), w.view().PoolName(c.pool))
+		return Result{Value: Allocated{Lost: lost, NoneLeft: noneLeft}}
 	}
-	answer := Allocated{Allocation: w.allocation(p)}
+	w.serveRequest(c)
+	answer := Allocated{Allocation: w.allocation(p), Lost: lost}
 	// Return the pending request only if it is this pod's. It could belong to a newer pod with the
 	// same name.
 	if r := w.request(p); r.GetPod().GetUid() == p.GetUid() {
@@ -84,7 +84,39 @@ func (w keyTxn) allocateKeys(c keyRequest) Result {
 	return Result{Value: answer}
 }
 
-// requestKeys creates the pod's request, or extends the pending one. If an earlier pod with the
+// serveRequest makes the pod's allocation and pending request match what it asks for.
+func (w keyTxn) serveRequest(c keyRequest) {
+	p := c.GetPod()
+	n := c.GetKeys()
+	w.markPoolChanged(c.pool)
+	held := w.allocation(p)
+	if held.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
+		w.markQuarantineChanged(held)
+	}
+	switch {
+	case held == nil:
+		w.requestKeys(c, n)
+	case held.GetPod().GetUid() != p.GetUid():
+		w.requestFromPredecessor(held, c)
+	default:
+		has := count32(w.resumeHolding(held).GetKeys())
+		if n > has {
+			w.requestKeys(c, n-has)
+		} else if r := filterByUID(p.GetUid(), w.request(p)); r != nil && w.follows(latestRequestCounts) {
+			w.withdrawRequest(r)
+		}
+	}
+}
+
+// totalAfterRepeat returns the total of a pending request after its pod has asked for n keys.
+func (w keyTxn) totalAfterRepeat(r *fsmpb.Request, n uint32) uint32 {
+	if w.follows(latestRequestCounts) {
+		return n
+	}
+	return max(n, r.GetKeys())
+}
+
+// requestKeys creates the pod's request, or changes the pending one. If an earlier pod with the
 // same name left a request, this pod takes over that request and its reserved keys, so that nothing
 // is paid for twice.
 func (w keyTxn) requestKeys(c keyRequest, want uint32) {
@@ -98,7 +130,7 @@ func (w keyTxn) requestKeys(c keyRequest, want uint32) {
 		old = nil
 	}
 	sameUID := old.GetPod().GetUid() == p.GetUid()
-	if old != nil && sameUID && old.GetKeys() >= keys {
+	if old != nil && sameUID && old.GetKeys() == w.totalAfterRepeat(old, keys) {
 		return
 	}
 	r := w.newRequest(p, keys)
@@ -167,6 +199,7 @@ func (w keyTxn) grantKey(k *fsmpb.Key, a *fsmpb.Allocation, p *fsmpb.Pod) {
 func (w keyTxn) storeGrant(r *fsmpb.Request, a *fsmpb.Allocation) {
 	mustInsert(w.txn, tableAllocations, a)
 	w.signing().rememberRemote(a)
+	w.raiseKeysLeft(a)
 	granted := a.GetKeys()[count32(a.GetKeys())-r.GetWant():]
 	w.recordKeys(auditaction.AllocationGrant, r.GetPod().FullName(), granted, w.holderText(a))
 }
@@ -180,11 +213,11 @@ func (w keyTxn) requestFromPredecessor(held *fsmpb.Allocation, c keyRequest) {
 	r := w.request(p)
 	switch {
 	case r != nil && r.GetBlocked() && r.GetPod().GetUid() == p.GetUid():
-		if r.GetKeys() >= n && r.GetSlashingProtection() == c.GetSlashingProtection() {
+		n = w.totalAfterRepeat(r, n)
+		if r.GetKeys() == n && r.GetSlashingProtection() == c.GetSlashingProtection() {
 			return
 		}
 		r = copyRequest(r)
-		n = max(n, r.GetKeys())
 		r.Keys = n
 	default:
 		if r != nil {
@@ -209,6 +242,7 @@ func (w keyTxn) requestFromPredecessor(held *fsmpb.Allocation, c keyRequest) {
 		}
 	}
 	mustInsert(w.txn, tableRequests, r)
+	w.trimReservations(r)
 	w.record(auditaction.AllocationRequest, p.FullName(),
 		plural(int(n), "key")+w.textIfAudited(", UID %s", p.GetUid())+", behind UID "+held.GetPod().GetUid())
 	if held.GetProof() != nil && w.successorTakesAll(held) {

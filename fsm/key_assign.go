@@ -58,10 +58,10 @@ import (
 //
 // # Requests
 //
-// A pod name has at most one request. The request reserves keys one by one, and is granted as a
-// whole once all of them are free. The request is blocked while an earlier pod with the same name
-// has an allocation. A blocked request reserves only keys of that allocation. Within each pool, the
-// oldest unblocked request is served first, from these sources in this order:
+// A pod name has at most one request, its latest. The request reserves keys one by one, and is
+// granted as a whole once all of them are free. The request is blocked while an earlier pod with
+// the same name has an allocation. A blocked request reserves only keys of that allocation. Within
+// each pool, the oldest unblocked request is served first, from these sources in this order:
 //
 //  1. free keys;
 //  2. keys whose deposit is under way and that no request reserves;
@@ -70,9 +70,9 @@ import (
 //
 // A key is called due if it is expected to become available without a payment. That covers
 // quarantined keys that have a proof of termination or a lease, free keys that are paused, and keys
-// that have awaited an operator since a restore. Requests wait for due keys, and deposits are
-// planned only for the rest (see [dueKeys]). If the previous holder takes its due keys back,
-// deposits are planned after all.
+// that have awaited an operator since their import or a restore. Requests wait for due keys, and
+// deposits are planned only for the rest (see [dueKeys]). If the previous holder takes its due keys
+// back, deposits are planned after all.
 //
 // A deposit that was never signed is dropped as soon as a paid or due key can take its place. A
 // signed deposit is never dropped for that reason, because its transaction may already have been

@@ -18,7 +18,7 @@ import (
 // newer pod with the same name, has reserved it.
 //
 // Free keys that are paused count too, because a pause can end but a deposit cannot be taken back.
-// The keys of [View.AwaitedSinceRestore] count for the same reason.
+// The keys of [View.AwaitedSinceRestore] and [View.AwaitedImports] count for the same reason.
 func dueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) int {
 	return dueKeysUpTo(txn, meta, pool, math.MaxInt)
 }
@@ -35,12 +35,7 @@ func dueKeysUpTo(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32, limit int) int {
 		due = countWithPrefix(txn, tableKeys, indexDue, poolKey(pool))
 	}
 	due += pausedFreeKeys(txn, pool)
-	for _, id := range poolsAwaitedBy(pool) {
-		awaited, err := txn.Count(tableKeys, indexAwaitsOperator, poolKey(id),
-			inPoolOrder(id, meta.GetRestore().GetConfirmedFence()))
-		must(err)
-		due += awaited
-	}
+	due += awaitedKeys(txn, meta, pool)
 	for a := range rows[*fsmpb.Allocation](txn, tableAllocations, indexDue, poolKey(pool)...) {
 		if due >= limit {
 			break
@@ -51,14 +46,74 @@ func dueKeysUpTo(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32, limit int) int {
 	return min(due, limit)
 }
 
-// indexAwaitsOperator has the keys of [awaitsOperator], by pool and fence.
-const indexAwaitsOperator = "awaits_operator"
+// awaitedKeys counts the due keys that await an operator: all that did so when the last restore was
+// confirmed, and the imported ones that have come since.
+func awaitedKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) (n int) {
+	confirmed := meta.GetRestore().GetConfirmedFence()
+	for _, id := range poolsAwaitedBy(pool) {
+		restored, err := txn.Count(tableKeys, indexAwaitsOperator, poolKey(id), inPoolOrder(id, confirmed))
+		must(err)
+		n += restored
+		if importedKeysAreDue.holdsIn(meta) {
+			imported, err := txn.Count(tableKeys, indexAwaitedImports, inPoolOrder(id, confirmed+1), poolKey(id))
+			must(err)
+			n += imported
+		}
+	}
+	return n
+}
+
+const (
+	// indexAwaitsOperator has the keys of [awaitsOperator], by pool and fence.
+	indexAwaitsOperator = "awaits_operator"
+	// indexAwaitedImports has the keys of [isAwaitedImport], in the same order.
+	indexAwaitedImports = "awaited_imports"
+)
+
+func poolFenceOrdinalKey(k *fsmpb.Key) []byte {
+	return append(inPoolOrder(PoolID(k), k.GetFence()), ordinalKey(k)...)
+}
 
 // awaitsOperator reports whether a key without a pod stays in quarantine until an operator confirms
 // that its validator is stopped or chooses its pool, or until its deposit has been looked up.
 func awaitsOperator(k *fsmpb.Key) bool {
 	depositMissing := k.GetDepositCheck() == fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING
 	return IsQuarantinedWithoutPod(k) && !quarantineEnds(k) && !depositMissing
+}
+
+// isAwaitedImport is [awaitsOperator] for the keys that somebody has brought in or back. Adopted
+// keys are left out, because they often belong to another team that shares the mnemonic.
+func isAwaitedImport(k *fsmpb.Key) bool {
+	return (k.GetImported() || k.GetReturned()) && awaitsOperator(k)
+}
+
+// AwaitedImports iterates over the imported keys for which the requests of a pool wait. Each needs
+// an operator's confirmation, or the search for its deposit.
+func (v *View) AwaitedImports(pool uint32) iter.Seq[*fsmpb.Key] {
+	if !importedKeysAreDue.holdsIn(v.Meta()) {
+		return func(func(*fsmpb.Key) bool) {}
+	}
+	return rows[*fsmpb.Key](v.txn, tableKeys, indexAwaitedImports, poolKey(pool)...)
+}
+
+// AwaitsConfirmation reports whether a request lacks keys while imported keys of its pool wait for
+// an operator to confirm that their old validator has stopped.
+func (v *View) AwaitsConfirmation(r *fsmpb.Request) bool {
+	if !isUnfilled(r) {
+		return false
+	}
+	for k := range v.AwaitedImports(r.GetPool()) {
+		if k.GetProof() == nil {
+			return true
+		}
+	}
+	return false
+}
+
+// IsCovered reports whether the due keys of a request's pool are enough for all of its requests.
+func (v *View) IsCovered(r *fsmpb.Request) bool {
+	demand := unreservedDemand(v.txn, r.GetPool())
+	return dueKeysUpTo(v.txn, v.Meta(), r.GetPool(), demand) >= demand
 }
 
 // AwaitedSinceRestore iterates over the adopted and imported keys that have awaited an operator

@@ -41,7 +41,7 @@ func TestImportedKeysStayInQuarantine(t *testing.T) {
 		r.ok(&fsmpb.Tick{ElapsedMs: MaxTickMS})
 	}
 	require.Equal(t, 2, r.keysIn(fsmpb.KeyState_KEY_STATE_RESTING))
-	require.Equal(t, 1, r.View().Shortfall(), "nobody gets a key whose validator may run")
+	require.Empty(t, r.View().Request("ns", "a").GetReserved(), "nobody gets a key whose validator may run")
 	k := r.View().Key(keys[1])
 	require.True(t, k.GetImported())
 	require.Equal(t, append(ciphertextUnder(1, "sealed "), keys[1][0]), k.GetSealed())
@@ -192,7 +192,7 @@ func TestGenerateKeysSkipsImportedKeys(t *testing.T) {
 	r := newReplica(t)
 	r.importNew(pubkey(0), pubkey(2))
 	sealed := r.View().Key(pubkey(2)).GetSealed()
-	r.ask("a", "1", 2)
+	r.ask("a", "1", 4)
 	r.ok(&fsmpb.GenerateKeys{Pubkeys: pubkeys(0, 3)})
 	require.EqualValues(t, 3, r.View().Meta().GetNextIndex())
 	require.Equal(t, 1, r.View().Shortfall())
@@ -206,7 +206,7 @@ func TestGenerateKeysSkipsImportedKeys(t *testing.T) {
 	r.refused(StaleIndex, &fsmpb.GenerateKeys{FirstIndex: 3, Pubkeys: [][]byte{pubkey(0), pubkey(0)}})
 	r.generate(1)
 	r.pay()
-	require.Equal(t, [][]byte{pubkey(1), pubkey(3)}, r.View().Allocation("ns", "a").GetKeys())
+	require.Equal(t, [][]byte{pubkey(1), pubkey(3)}, r.View().Request("ns", "a").GetReserved())
 }
 
 func TestImportIsAudited(t *testing.T) {
@@ -228,15 +228,15 @@ func TestImportIsAudited(t *testing.T) {
 	require.Equal(t, count, r.View().Meta().GetNextAudit(), "what changes nothing is not recorded")
 }
 
-// A request takes a free key instead of one whose deposit was never signed.
+// A request waits for an imported key instead of one whose deposit was never signed.
 func TestImportedKeySavesADeposit(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	r.importNew(pubkey(100))
 	r.ask("a", "1", 1)
 	r.generate(1)
 	require.Len(t, r.toSign(), 1)
-	r.confirm(pubkey(100), 0)
+	r.importNew(pubkey(100))
 	require.Empty(t, r.toSign())
+	r.confirm(pubkey(100), 0)
 	require.Equal(t, [][]byte{pubkey(100)}, r.View().Allocation("ns", "a").GetKeys())
 }

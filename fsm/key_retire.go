@@ -201,6 +201,10 @@ func (w keyTxn) detachRetiredKeys(g *retirement) {
 			w.recordRemoval(auditaction.AllocationDrop, a, g.removed)
 		}
 		w.removeFromAllocation(p, g.removed)
+		// A key that a restore has moved to another pool was counted then.
+		w.countLostKeys(a, func(pubkey []byte) bool {
+			return g.removed[string(pubkey)] && PoolID(w.key(pubkey)) == a.GetPool()
+		})
 		if a.GetProof() != nil && w.allocation(p) == nil {
 			ended = append(ended, a)
 		}
@@ -225,8 +229,8 @@ func (w keyTxn) removeFromRequest(p *fsmpb.Pod, removed map[string]bool) {
 
 // removeFromAllocation removes keys from an allocation and gives the allocation a new fencing
 // token. The remaining keys keep their order, and an empty allocation is deleted. If the pod has a
-// pending request, that request grows by the removed keys, so that the pod still gets as many as it
-// asked for.
+// pending request, that request grows by the removed keys, unless [keyTxn.countLostKeys] then
+// lowers it.
 func (w keyTxn) removeFromAllocation(p *fsmpb.Pod, removed map[string]bool) {
 	a := copyAllocation(w.allocation(p))
 	if w.follows(retiringRefillsThePod) {

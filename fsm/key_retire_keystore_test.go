@@ -132,7 +132,7 @@ func TestFormerHolderIsNotClearedByAReleaseWithoutProof(t *testing.T) {
 			key := r.addFreeKeys(2)[0]
 			r.ask("a", "1", 1)
 			r.retireByForce(key)
-			r.ok(&fsmpb.AllocateToSigner{Pod: testPod("a", "1"), Keys: 1})
+			r.ok(&fsmpb.AllocateToSigner{Pod: testPod("a", "1"), Keys: 2})
 			r.ok(&fsmpb.Release{
 				Namespace: "ns",
 				Pod:       "a",

@@ -69,7 +69,7 @@ func TestRetiredKeyLeavesItsAllocation(t *testing.T) {
 				return
 			}
 			require.Nil(t, r.View().Request("ns", "a"), "nothing is planned that nobody asked for")
-			require.EqualValues(t, 3, r.ask("a", "1", 3).Request.GetKeys(), "asked for again, it is replaced")
+			require.EqualValues(t, 3, r.ask("a", "1", 4).Request.GetKeys(), "a higher number replaces it")
 			r.generate(1)
 			r.pay()
 			require.Len(t, r.View().Allocation("ns", "a").GetKeys(), 3)
@@ -83,7 +83,7 @@ func TestRetiringTheLastKeyEndsAnAllocation(t *testing.T) {
 	r := newReplica(t)
 	keys := r.addFreeKeys(3)
 	r.ask("a", "1", 2)
-	require.True(t, r.ask("a", "2", 1).Request.GetBlocked())
+	require.True(t, r.ask("a", "2", 3).Request.GetBlocked())
 	r.retire(RetiredExited, keys[0])
 	require.Equal(t, "1", r.View().Allocation("ns", "a").GetPod().GetUid())
 	require.True(t, r.View().Request("ns", "a").GetBlocked(), "the other key may still sign")
@@ -104,11 +104,11 @@ func TestRetiredKeyIsReplacedInItsRequest(t *testing.T) {
 	require.Equal(t, keys[2], reserved[0])
 	r.retire(RetiredWithdrawn, keys[0], keys[2], keys[2])
 	request := r.View().Request("ns", "a")
-	require.EqualValues(t, 3, request.GetWant(), "one held key is missing now, too")
+	require.EqualValues(t, 2, request.GetWant(), "the held key is not replaced")
 	require.Zero(t, request.GetReady())
-	require.Len(t, request.GetReserved(), 3, "others were taken")
+	require.Len(t, request.GetReserved(), 2, "another was taken for the reserved one")
 	r.pay()
-	require.Len(t, r.View().Allocation("ns", "a").GetKeys(), 4)
+	require.Len(t, r.View().Allocation("ns", "a").GetKeys(), 3)
 	require.Equal(t, keys[1], r.View().Allocation("ns", "a").GetKeys()[0])
 }
 
@@ -217,13 +217,13 @@ func TestRetiredKeysAreNeverAssignedAgain(t *testing.T) {
 	keys := r.addFreeKeys(4)
 	r.ask("a", "1", 2)
 	r.retire(RetiredExited, keys[0])
-	require.Equal(t, [][]byte{keys[1], keys[2]}, r.ask("a", "1", 2).Allocation.GetKeys(),
+	require.Equal(t, [][]byte{keys[1], keys[2]}, r.ask("a", "1", 3).Allocation.GetKeys(),
 		"the holder itself asks again")
 	r.free("a", nil, 0)
-	require.Equal(t, [][]byte{keys[1], keys[2]}, r.ask("a", "1", 2).Allocation.GetKeys(), "it comes back from a rest")
+	require.Equal(t, [][]byte{keys[1], keys[2]}, r.ask("a", "1", 3).Allocation.GetKeys(), "it comes back from a rest")
 	r.free("a", nil, 0)
 	r.retire(RetiredSlashed, keys[1])
-	require.Equal(t, [][]byte{keys[2]}, r.ask("a", "2", 2).Request.GetReserved(),
+	require.Equal(t, [][]byte{keys[2]}, r.ask("a", "2", 4).Request.GetReserved(),
 		"its successor waits for what is left")
 	r.free("a", proof(), 0)
 	require.Equal(t, [][]byte{keys[2], keys[3]}, r.View().Allocation("ns", "a").GetKeys(), "released by proof")

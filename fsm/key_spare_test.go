@@ -141,7 +141,7 @@ func TestImportedKeyCountsAsASpareKey(t *testing.T) {
 	r.wantSpare(2)
 	r.generate(2)
 	r.ok(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(9), Sealed: ciphertextUnder(1, "x")}}})
-	r.spares(0, 0, 2)
+	r.spares(0, 0, 1)
 	r.ok(&fsmpb.ConfirmStopped{Pubkey: pubkey(9), Fence: r.View().Key(pubkey(9)).GetFence(), Proof: proof()})
 	r.spares(1, 0, 1)
 }

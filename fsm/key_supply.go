@@ -105,3 +105,14 @@ func poolsNeedingKeys(txn *memdb.Txn) (pools []uint32) {
 	slices.Sort(pools)
 	return slices.Compact(pools)
 }
+
+// markPoolsWithImports marks the pools whose requests may wait for imported keys, which a new
+// feature level can make due.
+func (w keyTxn) markPoolsWithImports() {
+	if !w.follows(importedKeysAreDue) {
+		return
+	}
+	for r := range w.view().Requests() {
+		w.markPoolChanged(r.GetPool())
+	}
+}

@@ -15,6 +15,7 @@ import (
 // retire updates the ledger for retired keys. A pod that loses its last key loses its allocation.
 func (l *ledger) retire(t rapid.TB, c *fsmpb.RetireKeys, before *stateCopy) {
 	t.Helper()
+	l.lose(c, before)
 	for _, pubkey := range c.GetPubkeys() {
 		k := before.keys[string(pubkey)]
 		require.NotNil(t, k, "a key that is none was retired")

@@ -27,6 +27,7 @@ type stateCopy struct {
 	accounts    map[string]*fsmpb.Account
 	seed        *fsmpb.Secret
 	tokens      map[string]*fsmpb.Token
+	lost        map[string]*fsmpb.LostKeys
 }
 
 func copyOfState(v *View) *stateCopy {
@@ -46,6 +47,10 @@ func copyOfState(v *View) *stateCopy {
 	}
 	for p := range v.Pauses() {
 		w.pauses = append(w.pauses, TargetName(p.GetTarget()))
+	}
+	w.lost = map[string]*fsmpb.LostKeys{}
+	for l := range v.LostKeys() {
+		w.lost[l.GetPod().FullName()] = proto.CloneOf(l)
 	}
 	w.keystores = listedKeystores(v)
 	w.seed = proto.CloneOf(v.Secret(SecretSeed))
@@ -97,8 +102,9 @@ func (w *stateCopy) planned() int {
 	return n
 }
 
-// due counts the unreserved keys whose quarantine will end without any further action, minus the
-// keys that requests still lack. It leaves out the keys of the pod named without.
+// due counts the unreserved keys whose quarantine will end without any further action, and the
+// imported ones that await an operator, minus the keys that requests still lack. It leaves out the
+// keys of the pod named without.
 func (w *stateCopy) due(without string) (n int) {
 	if w.meta.GetFeatureLevel() < PoolLevel {
 		return 0
@@ -106,7 +112,9 @@ func (w *stateCopy) due(without string) (n int) {
 	for _, k := range w.keys {
 		a := w.allocations[k.GetHolder().FullName()]
 		confirmed := k.GetProof() != nil && !WaitsForDeposit(k)
-		ends := confirmed || a.GetProof() != nil || a.GetLeaseUntilMs() > 0
+		awaited := a == nil && (k.GetImported() || k.GetReturned()) && w.meta.GetFeatureLevel() >= DefaultsLevel &&
+			k.GetDepositCheck() != fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING
+		ends := confirmed || awaited || a.GetProof() != nil || a.GetLeaseUntilMs() > 0
 		quarantined := k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING
 		excluded := a != nil && a.GetPod().FullName() == without
 		if quarantined && k.GetReservedBy() == "" && ends && !excluded {
@@ -157,6 +165,7 @@ type ledger struct {
 	latest   string                  // the contract that was searched last
 	final    *fsmpb.FinalBlock       // the block that every chain must have
 	tokens   map[string]*fsmpb.Token // ID → token that was created and not revoked
+	lost     map[string]*lostByPod   // pod name → what it has lost
 }
 
 type holding struct {
@@ -188,7 +197,7 @@ func newLedger() *ledger {
 		accounts: map[string]*accountUse{}, waits: map[string]uint64{},
 		retired: map[string]string{}, seen: map[string]string{},
 		imports: map[string]*imported{}, searches: map[string]*searched{},
-		tokens: map[string]*fsmpb.Token{},
+		tokens: map[string]*fsmpb.Token{}, lost: map[string]*lostByPod{},
 	}
 }
 
@@ -207,7 +216,10 @@ func (l *ledger) check(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Resu
 		require.Equal(t, after.meta.GetAppliedTerm(), c.GetSession(), "accepted from a leader that is none")
 	}
 	l.ended = map[string]bool{}
+	c = l.subtractLost(c)
 	switch {
+	case c.GetClearLostKeys() != nil:
+		l.clearLost(c.GetClearLostKeys())
 	case c.GetTick() != nil:
 		l.clock += min(c.GetTick().GetElapsedMs(), 60_000)
 		l.endLeases()
@@ -293,6 +305,7 @@ func (l *ledger) check(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Resu
 	l.checkStops(t, after)
 	l.checkImports(t, before, after)
 	l.checkRetired(t, before, after)
+	l.checkLost(t, c, before, after)
 	requireKeystoresFollowTheirPods(t, before, c, after)
 	l.checkSpares(t, after)
 	checkRequests(t, after)
@@ -307,6 +320,10 @@ func (l *ledger) allocate(t rapid.TB, c *fsmpb.Allocate, res Result, before, aft
 	n := c.GetKeys()
 	answer, ok := res.Value.(Allocated)
 	require.True(t, ok)
+	checkLatestRequest(t, c, answer, after)
+	if n == 0 {
+		return
+	}
 	if answer.Request == nil {
 		require.Equal(t, uid, answer.Allocation.GetPod().GetUid(), "done, but held by another UID")
 		require.Equal(t, fsmpb.AllocationState_ALLOCATION_STATE_HELD, answer.Allocation.GetState())
@@ -325,6 +342,9 @@ func (l *ledger) allocate(t rapid.TB, c *fsmpb.Allocate, res Result, before, aft
 	case had.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING && before.meta.GetFeatureLevel() >= PoolLevel:
 		// The pod takes its quarantined keys back. Requests that waited for them may now need
 		// deposits.
+	case joined && request.GetKeys() > n && before.meta.GetFeatureLevel() >= DefaultsLevel:
+		// Other requests may take the keys whose deposits were dropped.
+		require.LessOrEqual(t, grown, 0, "a smaller request planned deposits")
 	case enough || joined:
 		require.Equal(t, before.meta.GetNextDeposit(), after.meta.GetNextDeposit(), "a repeat planned deposits")
 	case had != nil && !mine:
@@ -456,14 +476,15 @@ func (l *ledger) checkAllocations(t rapid.TB, c *fsmpb.Command, before, after *s
 			"the fence of %s went from %d to %d", name, old.GetFence(), a.GetFence())
 		require.GreaterOrEqual(t, a.GetFence(), old.GetFence())
 		if len(a.GetKeys()) > len(had) {
-			want := before.requests[name].GetKeys()
+			want := l.stillWanted(c, name, before, before.requests[name].GetKeys())
 			p := allocateOf(c).GetPod()
 			keys := allocateOf(c).GetKeys()
 			if p != nil && p.FullName() == name {
-				// A new UID gets as many keys as it asks for. The same UID never gets fewer than
-				// before.
+				// A new UID gets as many keys as it asks for. Below DefaultsLevel, the same UID
+				// never gets fewer than before.
 				want = max(want, keys)
-				if before.requests[name].GetPod().GetUid() != p.GetUid() {
+				newUID := before.requests[name].GetPod().GetUid() != p.GetUid()
+				if newUID || after.meta.GetFeatureLevel() >= DefaultsLevel {
 					want = keys
 				}
 			}

@@ -99,7 +99,8 @@ func (w poolTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool, mayFollow func(*fsmpb
 	}
 	moving := keySet(keys)
 	for _, p := range holdersOf(keys) {
-		a := copyAllocation(w.allocation(p))
+		was := w.allocation(p)
+		a := copyAllocation(was)
 		switch {
 		case !a.GetRemote():
 		case mayFollow(p) && w.movesWithKeys(a, moving, pool):
@@ -107,8 +108,12 @@ func (w poolTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool, mayFollow func(*fsmpb
 			a.Fence = w.nextFence()
 			a.SinceWallMs = w.cmd.GetWallMs()
 			mustInsert(w.txn, tableAllocations, a)
+			w.keys().takeLostKeysAlong(was, pool.GetId())
 		default:
 			freed = append(freed, w.takeKeysFromPod(a, moving)...)
+		}
+		if was.GetPool() != pool.GetId() {
+			w.keys().countLostKeys(was, func(pubkey []byte) bool { return moving[string(pubkey)] })
 		}
 	}
 	w.keys().free(freed)
@@ -247,11 +252,13 @@ func (w poolTxn) takeKeysFromPod(a *fsmpb.Allocation, removed map[string]bool) (
 }
 
 // shrink handles a pod that now asks for fewer keys. It takes back keys from the end of the pod's
-// allocation, or reduces the pod's pending request.
+// allocation.
 func (w poolTxn) shrink(c keyRequest) *Refusal {
 	a := filterByUID(c.GetPod().GetUid(), w.allocation(c.GetPod()))
 	if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD || count32(a.GetKeys()) <= c.GetKeys() {
-		w.lowerRequest(c, count32(a.GetKeys()))
+		if !w.follows(latestRequestCounts) {
+			w.lowerRequest(c, count32(a.GetKeys()))
+		}
 		return nil
 	}
 	removed := make(map[string]bool)
@@ -270,25 +277,4 @@ func (w poolTxn) shrink(c keyRequest) *Refusal {
 	}
 	w.keys().free(w.takeKeysFromPod(a, removed))
 	return nil
-}
-
-// lowerRequest lowers or withdraws the pod's pending request, so that the cluster does not pay for
-// keys that the pod no longer wants.
-func (w poolTxn) lowerRequest(c keyRequest, heldKeys uint32) {
-	switch r := filterByUID(c.GetPod().GetUid(), w.request(c.GetPod())); {
-	case r.GetKeys() <= c.GetKeys():
-	case heldKeys == c.GetKeys():
-		w.keys().withdrawRequest(r)
-	default:
-		r = copyRequest(r)
-		r.Want = c.GetKeys() - heldKeys
-		r.Keys = c.GetKeys()
-		mustInsert(w.txn, tableRequests, r)
-		w.keys().markPoolChanged(r.GetPool())
-		w.keys().trimReservations(r)
-		w.record(auditaction.AllocationRequest, c.GetPod().FullName(),
-			plural(int(c.GetKeys()), "key")+", UID "+c.GetPod().GetUid())
-		w.keys().grantIfReady(w.request(c.GetPod()))
-		w.keys().assignKeys()
-	}
 }

@@ -271,8 +271,8 @@ func (o *owners) askAs(p *fsmpb.Pod, pool string) {
 		if got := value.(Allocated); got.Request == nil && got.Withheld == nil && !got.Allocation.GetRemote() {
 			o.checkDisclosure(got.Allocation)
 		}
-		if r := value.(Allocated).Request; shrink && r != nil {
-			require.Equal(o.t, n, r.GetKeys(), "the pod waits for keys that it no longer asks for")
+		if got := value.(Allocated); shrink && got.Request != nil {
+			require.Equal(o.t, n-got.Lost, got.Request.GetKeys(), "the pod waits for keys that it no longer asks for")
 		}
 	})
 }

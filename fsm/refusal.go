@@ -49,6 +49,8 @@ const (
 	AccountStopped Code = "account-stopped"
 	// PoolShort means that the request allows no new deposits, and there are too few free keys.
 	PoolShort Code = "pool-short"
+	// NoKeysLeft means that a pod has lost as many keys as it asks for.
+	NoKeysLeft Code = "no-keys-left"
 	// TokenExists means that a token with the same ID exists and differs from the requested one.
 	TokenExists Code = "token-exists"
 	// TooManyTokens means that the cluster has the maximum number of tokens.

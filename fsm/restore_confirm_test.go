@@ -116,13 +116,13 @@ func TestRestoreSetsEachKeysStateFromTheBackup(t *testing.T) {
 	t.Parallel()
 	var free, held, proven, reserved, pending, retired []byte
 	r := restored(t, func(r *replica) {
+		keys := r.addFreeKeys(5)
 		r.ok(&fsmpb.ImportKeys{
 			Keys: []*fsmpb.ImportedKey{
 				{Pubkey: pubkey(900), Sealed: ciphertextUnder(1, "x")},
 				{Pubkey: pubkey(901), Sealed: ciphertextUnder(1, "x")},
 			},
 		})
-		keys := r.addFreeKeys(5)
 		r.ok(&fsmpb.ConfirmStopped{
 			Pubkey: pubkey(901),
 			Fence:  r.View().Key(pubkey(901)).GetFence(),

@@ -110,7 +110,7 @@ func TestRestoreMovesNoPodIntoAnotherPool(t *testing.T) {
 
 func TestKeyMovedByARestoreIsReplacedWhenRetired(t *testing.T) {
 	t.Parallel()
-	r := newReplica(t)
+	r := newReplicaAt(t, NetworkChangeLevel)
 	keys := r.addFreeKeys(1)
 	r.putPool("a")
 	r.putPool("b")

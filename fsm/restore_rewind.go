@@ -79,6 +79,9 @@ func (w restoreTxn) rewind(c *fsmpb.FinishRestore, backup *View, old *entryTxn) 
 	if w.follows(restoresKeepRevocations) {
 		w.keepRevocations(c, backup, old)
 	}
+	if sameCluster {
+		w.keepLostKeys(old)
+	}
 	w.rewindClouds()
 	w.recordRevertedAddresses(old)
 	return nil

@@ -62,6 +62,7 @@ var restoreRules = map[string]restoreRule{
 	tableAllocations: {rows: madeSafe}, // rewindAllocation
 	tableRequests:    {rows: dropped},
 	tableErasures:    {rows: merged}, // carryErasures
+	tableLostKeys:    {rows: merged}, // keepLostKeys
 
 	tableSigningHistory:  {rows: merged}, // rewindHistories
 	tableSigningRefusals: {rows: fromBackup},

@@ -117,6 +117,7 @@ func schema() *memdb.DBSchema {
 		tableSubmittedExits: newTable(tableSubmittedExits, (*fsmpb.SubmittedExit).GetPubkey),
 		tableCredentials:    newTable(tableCredentials, (*fsmpb.ObservedCredentials).GetPubkey),
 		tableErasures:       newTable(tableErasures, (*fsmpb.Erasure).GetPubkey),
+		tableLostKeys:       lostKeysTable(),
 
 		tableKeys: keyTable(),
 		tableRequests: rowsWatched(newTable(
@@ -181,9 +182,8 @@ func keyTable() *memdb.TableSchema {
 		partialIndex(indexDepositing, isUnreservedDepositing, poolOrdinalKey),
 		partialIndex(indexReservedDepositing, isReservedDepositing, poolOrdinalKey),
 		partialIndex(indexDue, quarantineEnds, poolOrdinalKey),
-		partialIndex(indexAwaitsOperator, awaitsOperator, func(k *fsmpb.Key) []byte {
-			return append(inPoolOrder(PoolID(k), k.GetFence()), ordinalKey(k)...)
-		}),
+		partialIndex(indexAwaitsOperator, awaitsOperator, poolFenceOrdinalKey),
+		partialIndex(indexAwaitedImports, isAwaitedImport, poolFenceOrdinalKey),
 		partialIndex(indexSharedOrUnplaced, isSharedOrUnplaced, poolOrdinalKey),
 		partialIndex(indexOffered, awaitsDeposit, func(k *fsmpb.Key) []byte {
 			return inPoolOrder(PoolID(k), k.GetIndex())

@@ -45,6 +45,8 @@ func (s *script) allocated(result Result) (a *fsmpb.Allocation, obstacle string)
 	switch {
 	case result.Refusal != nil:
 		return nil, refusalOr(result.Refusal, "")
+	case answer.NoneLeft != nil:
+		return nil, refusalOr(answer.NoneLeft, "")
 	case answer.Withheld != nil:
 		return nil, "withheld: " + reasonAndCode(answer.Withheld)
 	case answer.Request != nil:

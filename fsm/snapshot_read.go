@@ -223,6 +223,8 @@ func rowOfLaterRecord(rec *fsmpb.Record) (string, any) {
 		return tablePersonMarks, r.PersonMark
 	case *fsmpb.Record_Erasure:
 		return tableErasures, r.Erasure
+	case *fsmpb.Record_LostKeys:
+		return tableLostKeys, r.LostKeys
 	}
 	return "", nil
 }

@@ -137,6 +137,8 @@ func (v *View) yieldLaterTables(yield func(*fsmpb.Record) bool) bool {
 		return &fsmpb.Record{Record: &fsmpb.Record_PersonMark{PersonMark: m}}
 	}) && yieldRows(v, tableErasures, yield, func(e *fsmpb.Erasure) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_Erasure{Erasure: e}}
+	}) && yieldRows(v, tableLostKeys, yield, func(l *fsmpb.LostKeys) *fsmpb.Record {
+		return &fsmpb.Record{Record: &fsmpb.Record_LostKeys{LostKeys: l}}
 	})
 }
 

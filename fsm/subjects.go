@@ -32,10 +32,11 @@ type clusterTxn struct{ *entryTxn }
 //   - Entry and exit of a key: adopt, firstDepositCheck, free, retire, retireExported, erase,
 //     detachRetiredKeys and refuseInUse.
 //   - Assignment: assignKeys, and the notes that say when it is due (markKeyChanged,
-//     markPoolChanged, reassignAfterCommand).
+//     markPoolChanged, markPoolsWithImports, reassignAfterCommand).
 //   - Requests: allocateKeys, grantIfReady, trimReservations, withdrawRequest,
 //     withdrawKeystoreRequests, leaveRequest, takeFromRequest and dropPlannedDeposit.
 //   - Allocations: resumeHolding, removeFromAllocation and recordRemoval.
+//   - The keys that pods have lost: countLostKeys, takeLostKeysAlong and uncountReturnedKey.
 //   - Quarantines: quarantineAfterOtherSigner, confirmStoppedElsewhere, prolongWait, endLeases,
 //     endQuarantine and endQuarantinesWithoutPod.
 //   - The gate, which says whether a key may be used: gate.

@@ -88,6 +88,11 @@ var brokenRules = map[string]brokenRule{
 		`case k.GetRetiredReason() != "":`,
 	},
 
+	"the latest request counts": {"key_allocate.go", "if w.follows(latestRequestCounts) {", "if false {"},
+	"imported keys are due":     {"key_due.go", "if importedKeysAreDue.holdsIn(meta) {", "if false {"},
+	"lost keys are not bought":  {"key_allocate.go", "c = w.withoutLostKeys(c)", ""},
+	"lost keys carry over":      {"restore_rewind.go", "w.keepLostKeys(old)", ""},
+
 	"outsiders keep the record": {"signing_justified.go", ", v.OutsideSource(pubkey))", ")"},
 	"returned keys keep it too": {"signing_justified.go", " || h.GetWasOutside()", ""},
 }

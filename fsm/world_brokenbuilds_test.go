@@ -53,6 +53,11 @@ var failingSeeds = map[string]int{
 	"unexplained nonces stop":     200,
 	"unpaid orders wait":          1909,
 
+	"imported keys are due":     150,
+	"lost keys are not bought":  8,
+	"the latest request counts": 12,
+	"lost keys carry over":      122,
+
 	"advice covers only its pool":     58,
 	"epoch 0 has watermarks":          251,
 	"files keep the highest source":   9,
@@ -71,6 +76,14 @@ func TestModelFailsWithAnyRuleSwitchedOff(t *testing.T) {
 	const model = "-test.run=^TestRestoresInAnyHistory$"
 	tests := brokenBuilds().CompileTests(t)
 	tests.RequireIntactPasses(t, model)
+	for _, rule := range []string{"the latest request counts", "imported keys are due", "lost keys are not bought"} {
+		t.Run("sequences/"+rule, func(t *testing.T) {
+			t.Parallel()
+			failure := tests.Run(t, rule, "-test.run=^TestDemandInAnySequence$",
+				"-rapid.checks=1000", "-rapid.shrinktime=1s", "-rapid.nofailfile")
+			require.Contains(t, failure, "[rapid] failed", "no sequence fails without the rule")
+		})
+	}
 	for rule := range brokenRules {
 		t.Run(rule, func(t *testing.T) {
 			t.Parallel()

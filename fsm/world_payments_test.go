@@ -241,10 +241,11 @@ func (w *world) signDeposits() {
 		k := before.Key(key)
 		w.reach("deposit")
 		w.forbid(w.stopped, stopForgotten, "a deposit")
-		w.forbid(isUnpaid(before.Deposit(key)) && !w.needsKey(before, before.PoolOf(k)),
+		w.forbid(isUnpaid(before.Deposit(key)) && !w.needsKey(before, before.PoolOf(k), w.isIdle),
 			needlessDeposit, "pool %s", before.PoolOf(k))
 		if isUnpaid(before.Deposit(key)) {
 			w.checkWanted(before, before.PoolOf(k), s)
+			w.checkDemand(before, k)
 		} else if manifest := w.manifests[before.PoolOf(k)]; manifest != nil {
 			w.forbid(!bytes.Equal(s.GetCredentials(), CredentialsOf(manifest)), canceledPaid, "pool %s",
 				before.PoolOf(k))
@@ -254,9 +255,11 @@ func (w *world) signDeposits() {
 	}
 }
 
+func (w *world) isIdle(k *fsmpb.Key) bool { return w.idle[string(k.GetPubkey())] }
+
 // needsKey reports whether a pool would still lack a key if the operator had already ended the
-// quarantine of all idle keys.
-func (w *world) needsKey(v *View, pool string) bool {
+// quarantine of all awaited keys.
+func (w *world) needsKey(v *View, pool string, awaited func(*fsmpb.Key) bool) bool {
 	lacking := int(v.Pool(pool).GetSettings().GetSharedKeys())
 	if pool == DefaultPool {
 		lacking = v.Spares().Wanted
@@ -268,7 +271,7 @@ func (w *world) needsKey(v *View, pool string) bool {
 	}
 	for k := range v.Keys(nil) {
 		inPool := v.PoolOf(k) == pool || (IsUnplaced(k) && w.paidFor[string(k.GetPubkey())] == pool)
-		available := k.GetState() == stateFree || k.GetState() == stateShared || w.idle[string(k.GetPubkey())]
+		available := k.GetState() == stateFree || k.GetState() == stateShared || awaited(k)
 		if inPool && available {
 			lacking--
 		}

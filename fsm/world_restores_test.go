@@ -46,6 +46,7 @@ func (w *world) startTwin() {
 func (w *world) loseDisks() {
 	w.memory = newMemory()
 	w.untold = true
+	clear(w.losses)
 	for _, c := range w.copies {
 		c.overlooked = false
 	}

@@ -46,7 +46,7 @@ func TestRestoresInAnyHistory(t *testing.T) {
 	require.NotZero(t, reached[stalledVote], "a cluster that ignores confirmations would pass")
 	for _, event := range []string{
 		stalledKeystoreVote, keystoresConfirmed, poolConfirmed, outsiderConfirmed, firstSlotVote,
-		erasedAfterRestore,
+		erasedAfterRestore, fewerAfterRestore,
 	} {
 		require.NotZero(t, reached[event], "no history has this event: %s", event)
 	}
@@ -98,9 +98,13 @@ func playIncidents(t *testing.T) map[string]int {
 	return reached
 }
 
-// incidents returns the histories of a seed. Its second one is about the chain or erasures.
+// incidents returns the histories of a seed. The later ones are about the pods' requests, the chain
+// or erasures.
 func incidents(seed uint64) [][]step {
 	list := [][]step{incident(seed)}
+	if seed%2 == 0 {
+		list = append(list, demandIncident(seed))
+	}
 	switch seed % 8 {
 	case 0, 4:
 		return append(list, stalledIncident(seed))
@@ -257,22 +261,24 @@ const (
 	wrongOwner         harm = "a deposit goes to an address that the operator has corrected"
 	canceledPaid       harm = "a canceled deposit is paid again, " +
 		"to an address that the operator has corrected"
-	orderRevived       harm = "an order that the operator has withdrawn is paid"
-	paidForDeletedPod  harm = "a deposit is paid while a released pod has keys again"
-	paidForImport      harm = "a deposit is paid in place of an imported key"
-	podForgotten       harm = "a key is used while a pod that the cluster knew has its keystore"
-	rehearsalPays      harm = "a rehearsal signs a transaction"
-	stopForgotten      harm = "a stopped account pays"
-	stakeForgotten     harm = "a paid key is lost silently"
-	secretUnnamed      harm = "a secret is discarded silently"
-	erasureUndone      harm = "an erased secret is back"
-	lastCopyErased     harm = "the only copy of a secret with a stake is erased"
-	cannotReturn       harm = "an exported key cannot be imported"
-	retiredByOldExport harm = "an old export retires a key that has returned"
-	olderDisputed      harm = "a value is disputed although the backup has a later one"
-	numberReused       harm = "a fence or a seed index is used twice"
-	stuck              harm = "the manual does not lead back to work"
-	inconsistent       harm = "the state contradicts itself"
+	orderRevived         harm = "an order that the operator has withdrawn is paid"
+	paidForDeletedPod    harm = "a deposit is paid while a released pod has keys again"
+	paidForImport        harm = "a deposit is paid in place of an imported key"
+	paidForFormerRequest harm = "a deposit is paid for a request that the pod has lowered"
+	lostKeyBought        harm = "a deposit is paid in place of a key that a pod has lost"
+	podForgotten         harm = "a key is used while a pod that the cluster knew has its keystore"
+	rehearsalPays        harm = "a rehearsal signs a transaction"
+	stopForgotten        harm = "a stopped account pays"
+	stakeForgotten       harm = "a paid key is lost silently"
+	secretUnnamed        harm = "a secret is discarded silently"
+	erasureUndone        harm = "an erased secret is back"
+	lastCopyErased       harm = "the only copy of a secret with a stake is erased"
+	cannotReturn         harm = "an exported key cannot be imported"
+	retiredByOldExport   harm = "an old export retires a key that has returned"
+	olderDisputed        harm = "a value is disputed although the backup has a later one"
+	numberReused         harm = "a fence or a seed index is used twice"
+	stuck                harm = "the manual does not lead back to work"
+	inconsistent         harm = "the state contradicts itself"
 )
 
 type fault struct {
@@ -320,6 +326,12 @@ var actions = map[string]func(*world){
 	"retire-paused":   (*world).retirePaused,
 	"retire-held":     (*world).retireHeld,
 	"undo-retire":     (*world).undoRetirements,
+
+	"ask-one":    func(w *world) { w.askFor(1) },
+	"ask-two":    func(w *world) { w.askFor(2) },
+	"ask-five":   func(w *world) { w.askFor(5) },
+	"exit-held":  (*world).exitHeld,
+	"clear-lost": (*world).clearLost,
 
 	"cancel-order":    (*world).cancelOrder,
 	"correct-address": (*world).correctAddress,
@@ -658,8 +670,12 @@ var themes = []theme{
 
 // incident returns a history: normal use, a backup, more use, a restore, repairs, the confirmation,
 // and pods that request their keys.
-func incident(seed uint64) (steps []step) {
+func incident(seed uint64) []step {
 	random := rand.New(rand.NewPCG(seed, 1))
+	return incidentOf(random, themes[random.IntN(len(themes))])
+}
+
+func incidentOf(random *rand.Rand, theme theme) (steps []step) {
 	add := func(n int, phrases ...string) {
 		for range n {
 			for name := range strings.FieldsSeq(phrases[random.IntN(len(phrases))]) {
@@ -667,7 +683,6 @@ func incident(seed uint64) (steps []step) {
 			}
 		}
 	}
-	theme := themes[random.IntN(len(themes))]
 	add(1, theme.openings...)
 	for range 1 + random.IntN(2) {
 		add(random.IntN(3), theme.life...)
@@ -716,6 +731,7 @@ type world struct {
 	payments
 	memory
 	wishes
+	demand
 	grants
 
 	t       faultReporter
@@ -756,6 +772,7 @@ func play(t *testing.T, level uint32, seed uint64, steps []step) (w *world) {
 		payments:  newPayments(),
 		memory:    newMemory(),
 		wishes:    newWishes(),
+		demand:    newDemand(),
 		t:         faultReporter{t},
 		level:     level,
 		grants:    newGrants(),
@@ -806,13 +823,16 @@ func (w *world) view() *View { return w.r.View() }
 
 // try applies a command that may be refused.
 func (w *world) try(body proto.Message) Result {
-	before := w.view().Meta().GetFence()
+	before := w.view()
 	result := w.r.do(body)
+	if result.Refusal == nil {
+		w.noteDemand(before, body)
+	}
 	if request, asks := body.(interface{ GetPod() *fsmpb.Pod }); asks {
 		delete(w.deletedPods, request.GetPod().GetUid())
 	}
 	for a := range w.view().Allocations() {
-		if fence := a.GetFence(); fence > before {
+		if fence := a.GetFence(); fence > before.Meta().GetFence() {
 			w.forbid(w.fences[fence], numberReused, "fence %d", fence)
 			w.fences[fence] = true
 		}

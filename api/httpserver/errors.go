@@ -74,6 +74,7 @@ func refusalProblem(r *fsm.Refusal) *problem.Problem {
 		fsm.RestoreUnconfirmed: problem.RestoreUnconfirmed, fsm.RestoreIncomplete: problem.RestoreIncomplete,
 		fsm.DamagedBackup: problem.DamagedBackup, fsm.OffersUnknown: problem.OffersUnknown,
 		fsm.NoKeystores: problem.NoKeystores, fsm.ExitLimit: problem.ExitLimit,
+		fsm.NoKeysLeft: problem.NoKeysLeft,
 	}
 	if k, ok := known[r.Code]; ok {
 		p := problem.New(k, "%s", refusaltext.Of(r.Detail))

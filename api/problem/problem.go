@@ -54,6 +54,7 @@ var (
 	SeedExists       = newKind("seed-exists", http.StatusConflict, "Cluster has a different seed")
 	StaleRecipient   = newKind("stale-recipient", http.StatusConflict, "Encrypted for another leader")
 	PoolShort        = newKind("pool-short", http.StatusConflict, "Not enough free keys and deposits are disabled")
+	NoKeysLeft       = newKind("no-keys-left", http.StatusConflict, "The pod has lost all keys that it asks for")
 	NoKeystores      = newKind("no-keystores", http.StatusConflict, "The pool does not allow keystores")
 	ExitLimit        = newKind("exit-limit", http.StatusConflict, "Daily limit of exits reached")
 	OffersUnknown    = newKind("offers-unknown", http.StatusConflict, "Earlier deposit data may exist")

@@ -166,16 +166,16 @@ func TestHeldRequestEnds(t *testing.T) {
 	})
 }
 
-func TestHeldRequestContinuesAfterWithdrawal(t *testing.T) {
+func TestHeldRequestEndsWithItsWithdrawal(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t)
 		w, took := whileHeld(t, h, func() {
 			require.Equal(t, http.StatusNoContent, h.release("default", "web-0", 0, "").Code)
 			synctest.Wait()
-			h.node.finish()
 		})
-		require.Equal(t, http.StatusOK, w.Code, "the held request asks again after the withdrawal")
+		require.Contains(t, read[wire.PendingAllocation](t, w).Reason.Detail, "withdrawn")
+		require.Nil(t, h.node.View().Request("default", "web-0"), "only its caller can ask again")
 		require.Zero(t, took)
 	})
 }

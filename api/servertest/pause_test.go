@@ -190,7 +190,7 @@ func TestPodPauseSparesTheNextOwner(t *testing.T) {
 
 	h.pause(pod, owner)
 	h.release("default", "web", int64(h.node.View().Allocation("default", "web").GetFence()), "")
-	next := h.remoteKeys("web", "u2", 1)
+	next := h.remoteKeys("web", "u2", 2) // One is subtracted for the moved key.
 	require.Zero(t, read[wire.Key](t, h.get("/v1/keys/"+next.Keys[0])).Pause,
 		"the pod's next UID is in the pool default")
 	require.Equal(t, http.StatusOK, resume(owner))

@@ -5,6 +5,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -12,9 +13,6 @@ import (
 // allocate requests keys for a pod, and can keep the HTTP request open until the keys are ready.
 // Repeating a pending request adds no Raft log entry. Once the keys are ready, a single command
 // grants them and records their disclosure.
-//
-// The loop lists, in order, the checks that precede each such command. Secrets are sent only by
-// [Service.answerGranted].
 func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.Answer, error) {
 	wait, err := c.Wait()
 	if err != nil {
@@ -24,6 +22,8 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 		return httpserver.Answer{}, err
 	}
 	body.Pool = httpserver.PoolName(body.Pool)
+	body.poolOnly = s.cfg.PoolOnly
+	body.countsKeys = countsKeys.MatchString(c.Request().UserAgent())
 	if !c.Caller.InPool(body.Pool) {
 		pool := problem.Quote(cmp.Or(body.Pool, fsm.DefaultPool))
 		return httpserver.Answer{}, c.DenyAccess("pool " + pool + "; name a pool with --pool")
@@ -39,16 +39,25 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 	}
 	poll := beginPoll(c, body, wait)
 	defer poll.slot.Leave()
+	return s.awaitKeys(c, body, poll)
+}
+
+// awaitKeys lists, in order, the checks that precede each command. Secrets are sent only by
+// [Service.answerGranted].
+func (s *Service) awaitKeys(c *httpserver.Call, body allocationBody, poll *allocationPoll) (httpserver.Answer, error) {
 	for poll.waitUntilCommandIsDue() {
 		view := poll.view
 		if refusal := withheldKeystores(view, body); refusal != nil {
 			return answerWithheld(view, body, refusal)
 		}
-		if s.signedRecently(view, body, heldAllocation(view, body)) {
-			return waitForKeystores(view, body, recentlySigned), nil
+		if reason, waits := s.delaysKeystores(view, body, heldAllocation(view, body)); waits {
+			return waitForKeystores(view, body, reason), nil
 		}
 		if err := poll.admitAgain(); err != nil {
 			return httpserver.Answer{}, err
+		}
+		if poll.isSuperseded() {
+			break
 		}
 		if err := s.limitRepeats(c, view, body); err != nil {
 			return httpserver.Answer{}, err
@@ -56,6 +65,9 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 		got, err := s.proposeAllocation(c, body)
 		if err != nil {
 			return httpserver.Answer{}, err
+		}
+		if got.NoneLeft != nil {
+			return httpserver.Answer{}, got.NoneLeft
 		}
 		if isGranted(got, body) {
 			return s.answerGranted(c, body, got)
@@ -65,7 +77,16 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 	return poll.answerWithoutKeys()
 }
 
-// isGranted reports whether the pod holds all requested keys. If it does and secrets were
+// delaysKeystores returns why the keystores of an allocation must wait, although the state machine
+// would give them out. The allocation may be nil.
+func (s *Service) delaysKeystores(view *fsm.View, body allocationBody, a *fsmpb.Allocation) (wire.Reason, bool) {
+	if reason, lacks := lacksKeystores(body, a); lacks {
+		return reason, true
+	}
+	return recentlySigned, s.signedRecently(view, body, a)
+}
+
+// isGranted reports whether the pod holds all keys that it gets. If it does and secrets were
 // requested, the command has also written the audit record for their disclosure.
 func isGranted(got fsm.Allocated, body allocationBody) bool {
 	a := got.Allocation
@@ -100,14 +121,16 @@ func (s *Service) answerGranted(c *httpserver.Call, body allocationBody, got fsm
 	view := c.Node().View()
 	a := got.Allocation
 	granted := new(allocationOf(view, a))
+	granted.LostKeys = int(got.Lost)
+	listLostKeysToo(view, body, granted)
 	if body.SlashingProtection {
 		granted.SlashingProtection = s.watermarks(c.Context(), view, a)
 	}
 	if body.Recipient == nil {
 		return httpserver.OK(granted), nil
 	}
-	if s.signedRecently(view, body, a) {
-		return waitForKeystores(view, body, recentlySigned), nil
+	if reason, waits := s.delaysKeystores(view, body, a); waits {
+		return waitForKeystores(view, body, reason), nil
 	}
 	if got.Withheld != nil {
 		return answerWithheld(view, body, got.Withheld)

@@ -88,6 +88,13 @@ func (p *allocationPoll) reasonChanged() bool {
 	return old != "" && old != current
 }
 
+// isSuperseded reports whether the request was replaced or withdrawn while this poll waited. The
+// poll must not store it again, because its caller may have gone unnoticed, and a later request
+// counts. A caller that is still there repeats it.
+func (p *allocationPoll) isSuperseded() bool {
+	return p.last == pollWaited && heldAllocation(p.view, p.body) == nil
+}
+
 // admitAgain authorizes the caller again, unless the request has only just arrived.
 func (p *allocationPoll) admitAgain() error {
 	if p.last == pollArrived {
@@ -123,9 +130,10 @@ func (p *allocationPoll) answerWithoutKeys() (httpserver.Answer, error) {
 // change nothing.
 func isPending(view *fsm.View, body allocationBody) bool {
 	r := view.Request(body.Namespace, body.Pod)
-	keys := int64(r.GetKeys())
+	keys := int(r.GetKeys())
+	wanted := body.keysToGet(view)
 	samePod := r.GetPod().GetUid() == body.PodUID
-	keysFit := keys >= body.Keys && (!body.Shrink || keys == body.Keys)
+	keysFit := keys == wanted || (keys > wanted && !body.Shrink && !replacesRequests(view))
 	sameSigner := r.GetRemote() == body.RemoteSigner
 	protectionFits := !r.GetBlocked() || r.GetSlashingProtection() == body.SlashingProtection
 	if !samePod || !keysFit || !sameSigner || !protectionFits {

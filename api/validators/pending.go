@@ -23,6 +23,7 @@ const (
 	reasonQuarantine  = "quarantine"
 	reasonPoolEmpty   = "pool-empty"
 	reasonPaused      = "paused"
+	reasonKeysLost    = "keys-lost"
 
 	reasonRecentlySigned = "recently-signed"
 )
@@ -34,19 +35,19 @@ func pendingStatus(view *fsm.View, body allocationBody) wire.PendingAllocation {
 		return supersededStatus(view, body, r)
 	}
 	p := PendingOf(view, r)
-	if (p.Depositing > 0 || p.Reason.Code == reasonGenerating) && awaitsConfirmation(view) {
+	if (p.Depositing > 0 || p.Reason.Code == reasonGenerating) && hasUnconfirmedAdoptedKeys(view) {
 		p.Reason.Detail += "; warning: the cluster is paying for new keys, " +
-			"although imported or adopted keys are waiting for keysteward keys confirm-stopped"
+			"although adopted keys are waiting for keysteward keys confirm-stopped"
 	}
 	return p
 }
 
-// awaitsConfirmation reports whether any key waits for an operator to confirm that no other
-// validator uses it. This applies to imported keys, and to keys whose deposit was found on the
-// chain (adopted keys).
-func awaitsConfirmation(view *fsm.View) bool {
+// hasUnconfirmedAdoptedKeys reports whether a key whose deposit was found on the chain waits for an
+// operator to confirm that no other validator uses it. Requests wait for such a key only after a
+// restore.
+func hasUnconfirmedAdoptedKeys(view *fsm.View) bool {
 	for k := range view.QuarantinedWithoutPod() {
-		if fsm.IsQuarantinedSinceImport(k) && k.GetProof() == nil {
+		if k.GetAdopted() != nil && !k.GetReturned() && k.GetProof() == nil {
 			return true
 		}
 	}
@@ -60,6 +61,7 @@ func PendingOf(view *fsm.View, r *fsmpb.Request) wire.PendingAllocation {
 		ClusterID: view.Meta().GetClusterId(),
 		Namespace: pod.GetNamespace(), Pod: pod.GetName(), PodUID: pod.GetUid(),
 		Keys: int(r.GetKeys()), Since: httpserver.Time(r.GetSinceWallMs()),
+		LostKeys: int(view.LostKeysOf(pod, r.GetPool()).GetCount()),
 	}
 	a := view.Allocation(pod.GetNamespace(), pod.GetName())
 	if a.GetPod().GetUid() == pod.GetUid() {
@@ -77,6 +79,9 @@ func PendingOf(view *fsm.View, r *fsmpb.Request) wire.PendingAllocation {
 	}
 	p.Missing = max(0, p.Keys-p.Held-p.Ready-p.Depositing)
 	p.Reason = reasonFor(view, r, a, p, deposits)
+	if p.Reason.Code != reasonQuarantine && view.AwaitsConfirmation(r) {
+		p.Reason.Detail += "; imported keys are also awaited, until " + untilConfirmed
+	}
 	return p
 }
 
@@ -110,6 +115,8 @@ func reasonCode(view *fsm.View, r *fsmpb.Request) string {
 		return reasonOtherUID
 	case lacks && int(r.GetReady()) == len(r.GetReserved()) && view.AwaitedPause(r.GetPool()) != nil:
 		return reasonPaused
+	case lacks && int(r.GetReady()) == len(r.GetReserved()) && view.AwaitsConfirmation(r) && view.IsCovered(r):
+		return reasonQuarantine
 	case lacks && !view.MayPayFor(r.GetPool()) && int(r.GetReady()) == len(r.GetReserved()):
 		return reasonPoolEmpty
 	case lacks && view.Shortfall() == 0 && (status == "" || int(r.GetReady()) == len(r.GetReserved())):
@@ -169,6 +176,9 @@ func reasonFor(
 	return reason
 }
 
+const untilConfirmed = "an operator confirms that their old validator has stopped: " +
+	"once it has, run keysteward keys confirm-stopped"
+
 // endOfQuarantine says when the keys that a request waits for become free, in words that can follow
 // "until".
 func endOfQuarantine(view *fsm.View, r *fsmpb.Request) string {
@@ -184,6 +194,12 @@ func endOfQuarantine(view *fsm.View, r *fsmpb.Request) string {
 	if len(named) > 0 {
 		return "an operator confirms or retires the keys that have been in quarantine since the restore (" +
 			strings.Join(named, ", ") + "): see keysteward restore status"
+	}
+	if view.AwaitsConfirmation(r) {
+		return untilConfirmed
+	}
+	for range view.AwaitedImports(r.GetPool()) {
+		return "the deposits of the imported keys are found"
 	}
 	end := cmp.Or(httpserver.EndOfWait(view, view.DueFor(r)), time.Now())
 	return "about " + end.UTC().Format("2006-01-02 15:04:05 UTC")

@@ -65,7 +65,8 @@ func waitForKeystores(view *fsm.View, body allocationBody, reason wire.Reason) h
 		p.Held = len(a.GetKeys())
 		p.Since = httpserver.Time(a.GetSinceWallMs())
 	}
-	p.Keys = max(p.Held, int(body.Keys))
+	p.Keys = max(p.Held, body.keysToGet(view))
+	p.LostKeys = max(0, int(body.Keys)-p.Keys)
 	p.Missing = p.Keys - p.Held
 	return httpserver.Pending(p, retryAfter(p))
 }

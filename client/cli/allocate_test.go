@@ -250,23 +250,6 @@ func TestClaimOfReleasedVersionStays(t *testing.T) {
 	}
 }
 
-func TestAllocateWarnsOfDepositsWhileImportedKeysWait(t *testing.T) {
-	t.Parallel()
-	cluster, dir, _ := importSetup(t, 1)
-	cluster.PendingFor = 1
-	sh := at(cluster)
-	const warning = "warning: the cluster is paying for new keys, although imported"
-	require.NotContains(t, sh.run(t, allocateArgs(t.TempDir(), "a", "1", "teku")...).err, warning)
-	got := sh.run(t, "keys", "import", dir.path)
-	require.Zero(t, got.code, got.err)
-	require.NotContains(t, got.err, "pays deposits", "there is no funding account")
-	require.Contains(t, sh.run(t, allocateArgs(t.TempDir(), "b", "1", "teku")...).err, warning)
-
-	cluster.LackMoney()
-	dir.put("more.json", cheapKeystore(t, foreignKey(t, 9), "p"))
-	require.Contains(t, sh.run(t, "keys", "import", dir.path).err, "the cluster pays deposits for new keys")
-}
-
 func TestAllocateRejectsADamagedClaim(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)

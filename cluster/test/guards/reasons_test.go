@@ -93,7 +93,7 @@ var reasons = map[string]row{
 var otherCodes = strings.Fields(`
 	account-stopped custody-fixed damaged-backup exists feature-level foreign-chain in-use
 	incomplete key-in-use keyring-exists no-keystores not-found not-pending not-planned
-	offers-unknown pool-short ran-elsewhere restore-incomplete restore-unconfirmed seed-exists
+	no-keys-left offers-unknown pool-short ran-elsewhere restore-incomplete restore-unconfirmed seed-exists
 	seed-missing stale-fence stale-generation stale-index stale-keyring stale-nonce stale-seal
 	stale-session token-exists too-many too-many-tokens wrong-state`)
 

@@ -17,8 +17,6 @@ const (
 	noMoreStake = "no more stake can be added to it, so choose a key that is in use"
 	keepsStake  = "retiring the key does not exit the validator, " +
 		"and an active validator loses stake while it is not signing"
-	replacesKeys = "lower the pod's --keys afterwards; otherwise the pod gets replacement keys at its next " +
-		"request, which can cost new deposits"
 	pauseOfCopy = "a pause cannot stop exported keys, " +
 		"so do not start a validator client until the cause of the pause is resolved"
 )
@@ -105,9 +103,8 @@ var sentences = [conditionCount]sentence{
 	},
 	inKeystore: {
 		code: "keystore-in-pod", text: "pod {} has the keystore, and signs with it until it is stopped",
-		adviceFor: map[Operation]string{Retire: replacesKeys},
 	},
-	withSigner: {code: "remote-signer", text: "pod {} holds the key through the remote signer", advice: replacesKeys},
+	withSigner: {code: "remote-signer", text: "pod {} holds the key through the remote signer"},
 	shared:     {code: "shared", text: "the pods of shared pool {} lose the key"},
 	quarantined: {
 		code: "quarantined", text: "the key is quarantined and may still be in use", advice: "do not run it elsewhere",
@@ -140,7 +137,7 @@ var sentences = [conditionCount]sentence{
 	podFollows: {
 		code: "pod-changes-pool", text: "pod {} moves to pool {pool} with its keys, " +
 			"but its manifest still names the former pool",
-		advice: "if the pod is recreated in the former pool, the cluster can PAY NEW DEPOSITS for it, " +
+		advice: "if the pod is recreated in the former pool, it gets no keys, " +
 			"and the moved validators have no pod. Right after the move, and not before, set --pool {pool} " +
 			"(KEYSTEWARD_POOL) in the manifest. Keep the pod names and --keys, " +
 			"and use credentials that allow this pool. If the manifest has other pods, move all their keys first. " +
@@ -149,16 +146,14 @@ var sentences = [conditionCount]sentence{
 	podFollowsIntoShared: {
 		code: "pod-enters-shared-pool",
 		text: "pod {} keeps its keys in the shared pool {pool} only until it is replaced",
-		advice: "if the pod is recreated in the former pool, the cluster can PAY NEW DEPOSITS for it. " +
+		advice: "if the pod is recreated in the former pool, it gets no keys. " +
 			"Right after the move, make sure that pool {pool} has pods of its own, " +
 			"then stop this pod permanently and run keysteward release for it",
 	},
 	podLoses: {
-		code: "pod-loses-key",
-		text: "pod {} loses the key, and the validator misses duties until a pod of pool {pool} gets the key",
-		advice: "at the pod's next start the cluster can PAY NEW DEPOSITS to replace the key. Right after the move, " +
-			"and not before, lower the pod's --keys by the number of moved keys, " +
-			"or stop the pod permanently if it has none left",
+		code:   "pod-loses-key",
+		text:   "pod {} loses the key, and the validator misses duties until a pod of pool {pool} gets the key",
+		advice: "stop the pod permanently if it has no key left",
 	},
 	leavesPause: {
 		code: "leaves-pause", text: "the pause of {} no longer applies to the key after the move",

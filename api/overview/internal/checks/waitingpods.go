@@ -25,18 +25,23 @@ var waitingPods = Check{Kinds: []*Kind{PodWaiting}, Find: waitingPodItems, WithS
 func waitingPodItems(f *facts.Facts) (items []Item) {
 	for r := range f.View.Requests() {
 		if hasLasted(f, r.GetSinceWallMs(), requestGrace) {
-			items = append(items, waitingPodItem(r))
+			items = append(items, waitingPodItem(f, r))
 		}
 	}
 	return items
 }
 
-func waitingPodItem(r *fsmpb.Request) Item {
+func waitingPodItem(f *facts.Facts, r *fsmpb.Request) Item {
 	it := podItem(PodWaiting, r.GetPod(), httpserver.Time(r.GetSinceWallMs()))
 	it.Title = it.Object + " waits for keys"
 	it.Text = fmt.Sprintf("Keys ready: %d of %d.", r.GetReady(), r.GetWant())
 	it.Action = "Check why deposits are waiting."
 	it.Command = depositsListCommand
+	if f.View.AwaitsConfirmation(r) {
+		it.Text += " It waits for imported keys."
+		it.Action = "Once their old validator has stopped, confirm that with keysteward keys confirm-stopped."
+		it.Command = "keysteward keys list --state resting"
+	}
 	if r.GetBlocked() {
 		it.Text = "An earlier pod of this name may still sign with its keys."
 		it.Action = "Check why those keys are still in quarantine."

@@ -71,7 +71,11 @@ uses either keystores or the remote signer.
 
 Without --pod-uid, a UID is generated and kept in DIR, so that a repeated command counts
 as the same pod. A pod that already holds more than --keys gets all of its keys,
-unless it uses the remote signer and --shrink.
+unless it uses the remote signer and --shrink. A request replaces the pod's pending one.
+
+Where the cluster pays, keys that the pod has lost by an exit, slashing, export, move or
+retirement are not replaced: the pod gets that many fewer, and is refused if none remain.
+To order new ones, raise --keys, or run keysteward keys clear-lost.
 
 The keys come from --pool. The pool's fee recipient and gas limit are written into the
 client's configuration. With keystores, give Teku, Prysm and Lodestar the file
@@ -306,6 +310,7 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 		return err
 	}
 	f.reportDeposits(m)
+	reportLostKeys(cmd, set.Allocation)
 	kit.SetResult(cmd, f.result(set.Allocation, result))
 	if !f.Quiet {
 		f.report(cmd.OutOrStdout(), set.Allocation, result, settingsWritten)

@@ -66,6 +66,7 @@ func (f *allocateFlags) runRemote(cmd *cobra.Command, a *kit.App) error {
 		return err
 	}
 	f.reportDeposits(m)
+	reportLostKeys(cmd, *held)
 	kit.SetResult(cmd, f.result(*held, keystore.Result{}))
 	if !f.Quiet {
 		fmt.Fprintf(cmd.OutOrStdout(), "%s with the remote signer; %s has the configuration for %s\n",

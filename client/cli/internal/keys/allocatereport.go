@@ -47,6 +47,13 @@ func (f *allocateFlags) reportDeposits(m *kit.Meter) {
 	}
 }
 
+func reportLostKeys(cmd *cobra.Command, a wire.Allocation) {
+	if a.LostKeys > 0 {
+		lost := wire.LostKeys{Namespace: a.Namespace, Pod: a.Pod, Pool: kit.PoolName(a.Pool), Count: a.LostKeys}
+		kit.Warn(cmd, lostKeysText(lost))
+	}
+}
+
 // reportKeptSettings tells the user if the existing keystores use a different key derivation
 // function or password than the flags ask for.
 func (f *allocateFlags) reportKeptSettings(cmd *cobra.Command, settings keystoreSettings, podUID string, m *kit.Meter) {

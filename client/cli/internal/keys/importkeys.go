@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/node/format"
@@ -121,10 +120,6 @@ func (f *importFlags) run(cmd *cobra.Command, a *kit.App, path string) (err erro
 	printErr := f.Print(cmd.OutOrStdout(), report, report.table)
 	if err == nil {
 		r.warnOfImported(ctx, cmd)
-	}
-	if err == nil && report.Counts[string(wire.ImportResultImported)] > 0 && r.clusterPays(ctx) {
-		fmt.Fprintln(cmd.ErrOrStderr(), "warning: confirm the imported keys before you start pods: until then, the "+
-			"cluster pays deposits for new keys if there are too few free keys for the pods or --spare-keys")
 	}
 	if n := r.inOtherPools(f.pool); n > 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(),

@@ -69,13 +69,6 @@ func (r *importRun) knownKeys(ctx context.Context) (map[validator.PublicKey]know
 	return known, nil
 }
 
-// clusterPays reports whether the leader has a funding account and makes deposits. It is false if
-// that is unknown.
-func (r *importRun) clusterPays(ctx context.Context) bool {
-	page, err := r.client.DepositPage(ctx, wire.DepositStatePlanned, "")
-	return err == nil && page.Funds.Account != "" && !page.Pace.Off
-}
-
 // importAll imports all files in batches. Afterwards the report has a row for every file, even if
 // an error is returned.
 func (r *importRun) importAll(ctx context.Context, files keystore.Inventory) (err error) {

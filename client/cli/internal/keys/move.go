@@ -34,18 +34,16 @@ of one pod are in the same batch, if they fit.
 
 WARNING: a pod that uses the remote signer loses the moved keys, and their
 validators miss duties until a pod of the new pool has them. The pod keeps its
-keys only if all of them move, and the new pool allows its namespace. The pod's
-next start can cause new deposits, because it still requests the same number of
-keys from its former pool. A pause of the former pool no longer covers the moved
-keys.
+keys only if all of them move, and the new pool allows its namespace. A pause of
+the former pool no longer covers the moved keys.
 
 Steps:
  1. Run this command. It lists these effects first, and on a terminal asks for
     confirmation. If several pods share a manifest, move the keys of all of
     them.
- 2. Right after the move, and not before, change the pod's manifest: set --pool
-    if the pod has kept its keys, and otherwise lower --keys. After a move to a
-    shared pool, stop and release the pod instead.
+ 2. Right after the move, and not before, set --pool in the manifest of a pod
+    that has kept its keys. After a move to a shared pool, stop and release the
+    pod instead.
 
 A key cannot be moved if:
   - a pod has or requests it as a keystore;

@@ -179,7 +179,8 @@ func (l *podListing) describe(ctx context.Context, cmd *cobra.Command, c *client
 	if err != nil {
 		awaitHealth := fetchHealth(ctx, c, client.HealthFilter{Namespace: l.OnlyNamespace})
 		objects, _ := awaitHealth()
-		pods, err = kit.Named(l.podRows(nil, objects), args, "pod", podRow.names)
+		known := l.podRows(nil, slices.Concat(podsWithLostKeys(ctx, c), objects))
+		pods, err = kit.Named(known, args, "pod", podRow.names)
 	}
 	if err != nil {
 		return err
@@ -201,6 +202,18 @@ func (l *podListing) describe(ctx context.Context, cmd *cobra.Command, c *client
 	})
 }
 
+// podsWithLostKeys returns an object for each pod that has lost keys. A pod that has lost all of
+// them has neither an allocation nor a health.
+func podsWithLostKeys(ctx context.Context, c *client.Client) (pods []wire.ObjectHealth) {
+	all, _ := fetchOptional(ctx, c.LostKeys)()
+	for _, l := range all {
+		pods = append(pods, wire.ObjectHealth{
+			Kind: wire.ObjectKindPod, Namespace: l.Namespace, Name: l.Pod, Pool: l.Pool,
+		})
+	}
+	return pods
+}
+
 // describePod starts the requests for a pod's description, and returns the function that prints it.
 func describePod(
 	ctx context.Context, c *client.Client, canvas kit.Canvas, p podRow, own wire.Assignments,
@@ -209,16 +222,24 @@ func describePod(
 	health := fetchHealthSummary(ctx, c, client.HealthFilter{Namespace: p.Namespace, Pod: p.Name})
 	events := fetchEvents(ctx, c, client.EventFilter{Namespace: p.Namespace, Pod: p.Name})
 	pauses := fetchOptional(ctx, c.Pauses)
+	lostKeys := fetchOptional(ctx, c.LostKeys)
 	return func(g *kit.Grid) {
 		objects, err := health.health()
 		isPod := func(o wire.ObjectHealth) bool { return o.Kind == wire.ObjectKindPod }
-		isHidden := err == nil && !slices.ContainsFunc(objects, isPod)
-		if isHidden {
+		hasNoHealth := err == nil && !slices.ContainsFunc(objects, isPod)
+		all, lostErr := lostKeys()
+		lost := lostKeysOf(all, p.Namespace, p.Name)
+		isHidden := hasNoHealth && len(lost) == 0
+		switch {
+		case isHidden:
 			g.Note("You are not allowed to see the health and events of %s: see keysteward whoami.", name)
-		} else {
+		case hasNoHealth:
+			g.Row("pod", name)
+		default:
 			g.Row("pod", name)
 			health.print(g, canvas, wire.ObjectKindPod)
 		}
+		lostKeysRows(g, lost, lostErr)
 		pauseRows(g, pauses, own.Assignments)
 		g.Note("")
 		if len(own.Assignments) > 0 {
@@ -231,6 +252,15 @@ func describePod(
 			g.Note("")
 			printLatestEvents(g, events)
 		}
+	}
+}
+
+func lostKeysRows(g *kit.Grid, lost []wire.LostKeys, err error) {
+	if err != nil && !kit.IsUnknownRoute(err) {
+		g.Note("Lost keys are unknown: %s", whyUnknown(err))
+	}
+	for _, l := range lost {
+		g.Row("lost keys", lostKeysText(l))
 	}
 }
 

@@ -100,7 +100,6 @@ spec:
             - keys
             - check
             - /keys
-            - --keys=4
             - --every=30s
           # Probes the sidecar: if it is unreachable or the lease has expired, Kubernetes stops the
           # validator. periodSeconds * failureThreshold + terminationGracePeriodSeconds must be less

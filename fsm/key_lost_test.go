@@ -1,0 +1,169 @@
+package fsm
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// askAs sends the request of the pod "a" for keys with the remote signer.
+func (r *replica) askAs(uid, pool string, keys uint32) Allocated {
+	r.t.Helper()
+	got, _ := r.do(&fsmpb.AllocateToSigner{Pod: testPod("a", uid), Keys: keys, Pool: pool}).Value.(Allocated)
+	require.NoError(r.t, r.View().Check())
+	return got
+}
+
+// total returns the number of keys that the pod has or waits for.
+func total(got Allocated) int { return max(len(got.Allocation.GetKeys()), int(got.Request.GetKeys())) }
+
+// holdingFour returns a cluster with the pools x and y, in which the pod "a" holds four keys of x.
+func holdingFour(t *testing.T, options ...poolOption) (*replica, [][]byte) {
+	t.Helper()
+	r := newReplicaOf(t, "c", FeatureLevel)
+	r.ok(&fsmpb.PutPool{Name: "x", Settings: poolSettings(1, options...)})
+	r.ok(&fsmpb.PutPool{Name: "y", Settings: poolSettings(1)})
+	keys := pubkeys(1<<20, 4)
+	for _, key := range keys {
+		r.importInto("x", key)
+		r.ok(&fsmpb.ConfirmStopped{Pubkey: key, Fence: r.View().Key(key).GetFence(), Proof: proof()})
+	}
+	require.Len(t, r.askAs("1", "x", 4).Allocation.GetKeys(), 4)
+	return r, keys
+}
+
+func (r *replica) importInto(pool string, key []byte) {
+	r.t.Helper()
+	c := importOf(key)
+	c.Pool = pool
+	r.ok(c)
+}
+
+func (r *replica) releaseA() {
+	r.t.Helper()
+	r.ok(&fsmpb.Release{Namespace: "ns", Pod: "a", Fence: r.View().Allocation("ns", "a").GetFence()})
+}
+
+func TestLostKeyIsNotBoughtAgain(t *testing.T) {
+	t.Parallel()
+	for name, lose := range map[string]func(*replica, []byte){
+		"exit":     func(r *replica, key []byte) { r.retire(RetiredExited, key) },
+		"slashing": func(r *replica, key []byte) { r.retire(RetiredSlashed, key) },
+		"retirement": func(r *replica, key []byte) {
+			r.ok(&fsmpb.RetireKeys{Pubkeys: [][]byte{key}, Reason: RetiredOperator, Force: true})
+		},
+		"export": func(r *replica, key []byte) {
+			r.ok(&fsmpb.ExportKeys{Pubkeys: [][]byte{key}, ExportId: "e", Force: true})
+		},
+		"move": func(r *replica, key []byte) { r.ok(&fsmpb.MoveKeys{Pubkeys: [][]byte{key}, Pool: "y"}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r, keys := holdingFour(t)
+			lose(r, keys[0])
+			got := r.askAs("1", "x", 4)
+			require.Equal(t, 3, total(got))
+			require.EqualValues(t, 1, got.Lost)
+			r.releaseA()
+			require.Equal(t, 3, total(r.askAs("2", "x", 4)), "the count outlasts the UID and the release")
+			other, _ := r.do(&fsmpb.AllocateToSigner{Pod: testPod("b", "b"), Keys: 4, Pool: "x"}).Value.(Allocated)
+			require.Equal(t, 4, total(other))
+		})
+	}
+}
+
+func TestRequestsAfterTwoOfFourKeysAreLost(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ asks, gets []int }{
+		"lowering subtracts once":          {[]int{3, 3, 2, 2}, []int{2, 2, 2, 2}},
+		"raising orders the difference":    {[]int{5, 7}, []int{3, 5}},
+		"raising again after lowering":     {[]int{2, 4}, []int{2, 4}},
+		"a corrected mistake buys nothing": {[]int{40, 4}, []int{38, 2}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r, keys := holdingFour(t)
+			r.retire(RetiredExited, keys[:2]...)
+			for i, n := range c.asks {
+				require.Equal(t, c.gets[i], total(r.askAs("1", "x", uint32(n))), "request %d", i)
+			}
+		})
+	}
+}
+
+func TestPodWithNoKeyLeftIsRefusedAndItsRequestWithdrawn(t *testing.T) {
+	t.Parallel()
+	r, keys := holdingFour(t)
+	r.retire(RetiredExited, keys...)
+	require.Equal(t, 36, total(r.askAs("2", "x", 40)))
+	require.Equal(t, NoKeysLeft, r.askAs("3", "x", 4).NoneLeft.Code)
+	require.Nil(t, r.View().Request("ns", "a"))
+}
+
+func TestKeyLowersTheCountOnlyInThePoolThatLostIt(t *testing.T) {
+	t.Parallel()
+	r, keys := holdingFour(t)
+	r.ok(&fsmpb.ExportKeys{Pubkeys: keys[:1], ExportId: "e", Force: true})
+	r.importInto("y", keys[0])
+	require.Equal(t, 3, total(r.askAs("1", "x", 4)))
+	r.ok(&fsmpb.MoveKeys{Pubkeys: keys[:1], Pool: "x"})
+	require.Equal(t, 4, total(r.askAs("1", "x", 4)))
+	require.Zero(t, r.View().Shortfall(), "the pod waits for the returned key")
+}
+
+func TestPodThatMovesWithItsKeysBuysInNeitherPool(t *testing.T) {
+	t.Parallel()
+	r, keys := holdingFour(t)
+	r.retire(RetiredExited, keys[0])
+	r.ok(&fsmpb.MoveKeys{Pubkeys: keys[1:], Pool: "y"})
+	require.Equal(t, 3, total(r.askAs("1", "y", 4)))
+	r.releaseA()
+	require.NotNil(t, r.askAs("2", "x", 4).NoneLeft)
+}
+
+func TestLostKeysAreReplacedWhereTheClusterDoesNotPay(t *testing.T) {
+	t.Parallel()
+	r, keys := holdingFour(t, func(s *fsmpb.PoolSettings) { s.External = true })
+	r.retire(RetiredExited, keys[0])
+	require.Equal(t, 4, total(r.askAs("1", "x", 4)))
+}
+
+func TestClearingCoversOnlyTheLossesThatWereSeen(t *testing.T) {
+	t.Parallel()
+	r, keys := holdingFour(t)
+	r.retire(RetiredExited, keys[0])
+	fence := r.View().LostKeysOf(testPod("a", ""), r.View().Pool("x").GetId()).GetFence()
+	c := &fsmpb.ClearLostKeys{Namespace: "ns", Pod: "a", Pool: "x", Fence: fence}
+	r.ok(c)
+	r.ok(c)
+	require.Equal(t, 4, total(r.askAs("1", "x", 4)))
+	r.retire(RetiredExited, keys[1])
+	r.refused(StaleFence, c)
+	require.EqualValues(t, 3, r.View().Request("ns", "a").GetKeys(), "the loss lowers the pending request")
+}
+
+func TestNewLevelDropsTheDepositsThatImportedKeysCover(t *testing.T) {
+	t.Parallel()
+	r := newReplicaOf(t, "c", NetworkChangeLevel)
+	r.ok(&fsmpb.PutPool{Name: "x", Settings: poolSettings(1)})
+	r.importInto("x", pubkey(1<<20))
+	r.ok(&fsmpb.GenerateKeys{Pubkeys: pubkeys(0, 3)})
+	r.askAs("1", "x", 3)
+	require.Len(t, r.toSign(), 3)
+	r.ok(&fsmpb.RaiseFeatureLevel{Level: DefaultsLevel})
+	require.Len(t, r.toSign(), 2)
+}
+
+func TestImportedKeyWithoutDepositIsNotAwaited(t *testing.T) {
+	t.Parallel()
+	r := newReplicaOf(t, "c", FeatureLevel)
+	c := importOf(pubkey(1 << 20))
+	c.ReadsChain = true
+	r.ok(c)
+	r.askAs("1", "", 1)
+	require.Zero(t, r.View().Shortfall())
+	r.ok(&fsmpb.ObserveImports{Missing: [][]byte{pubkey(1 << 20)}})
+	require.Equal(t, 1, r.View().Shortfall())
+}

@@ -1,0 +1,35 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// keepLostKeys makes sure that a restore buys no key that a pod has lost in either state. Either
+// state can be the newer one, so each pod gets the higher count, and the fewer keys.
+//
+// A key that the restore has given back to its pod is not counted. If it has exited, the chain
+// reports that again, and the pod then loses it again.
+func (w restoreTxn) keepLostKeys(old *entryTxn) {
+	for was := range rowsFrom[*fsmpb.LostKeys](old.txn, tableLostKeys, nil) {
+		pool, exists := w.samePool(old, was.GetPool())
+		stillLost := slices.DeleteFunc(slices.Clone(was.GetPubkeys()), func(pubkey []byte) bool {
+			k := w.key(pubkey)
+			return k.GetHolder() != nil && k.GetHolder().FullName() == was.GetPod().FullName() && PoolID(k) == pool
+		})
+		givenBack := count32(was.GetPubkeys()) - count32(stillLost)
+		if !exists || givenBack >= was.GetCount() {
+			continue
+		}
+		l := withFewerLosses(was, givenBack, stillLost)
+		l.Pool = pool
+		l.Fence = w.nextFence()
+		if saved := w.view().LostKeysOf(l.GetPod(), pool); saved.GetCount() > 0 {
+			l.Count = max(l.GetCount(), saved.GetCount())
+			l.Left = min(l.GetLeft(), saved.GetLeft())
+			l.Pubkeys = unionOfKeys(l.GetPubkeys(), saved.GetPubkeys())
+		}
+		mustInsert(w.txn, tableLostKeys, l)
+	}
+}

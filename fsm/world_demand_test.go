@@ -1,0 +1,171 @@
+package fsm
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// demand is what pods have asked for, and what they have lost since. It limits what the cluster may
+// pay for from [DefaultsLevel] on.
+type demand struct {
+	// asked has the number in the latest request of each UID.
+	asked map[string]int
+	// losses is forgotten with the cluster's disks.
+	losses map[podInPool]*podLosses
+}
+
+type podInPool struct{ pod, pool string }
+
+type podLosses struct {
+	// ordered is the number of keys that the pod had or had asked for when it lost them.
+	ordered int
+	keys    map[string]bool
+}
+
+func newDemand() demand { return demand{asked: map[string]int{}, losses: map[podInPool]*podLosses{}} }
+
+const fewerAfterRestore = "fewer keys than asked for"
+
+var demandTheme = theme{
+	openings: []string{"ask-two lead mine lead", "backup ask-two lead mine lead", "ask-five lead mine lead"},
+	life: []string{
+		"ask-five ask-two lead",
+		"ask-five plan ask-one lead",
+		"ask-five lead mine lead",
+		"exit-held",
+		"exit-held ask-two lead",
+		"retire-held",
+		"export",
+		"move",
+		"release ask-two lead",
+		"import-new ask-five lead",
+		"import",
+		"undo-retire",
+		"clear-lost ask-two lead mine lead",
+	},
+	disasters: disasters,
+	aftermath: []string{
+		"resume-deposits ask-two lead",
+		"resume-deposits ask-five lead",
+		"release resume-deposits ask-two lead",
+		"exit-held ask-two lead",
+		"restore-any confirm resume-deposits ask-two lead",
+	},
+}
+
+// demandIncident returns a history in which a pod corrects its request and loses keys.
+func demandIncident(seed uint64) []step {
+	return incidentOf(rand.New(rand.NewPCG(seed, 3)), demandTheme)
+}
+
+// askFor sends the request of the pod m, which sometimes has a new UID.
+func (w *world) askFor(keys uint32) {
+	if w.oneIn(3) {
+		if a := w.view().Allocation("ns", "m"); a != nil {
+			w.releaseStopped(a)
+		}
+		w.restarts["m"]++
+	}
+	if got, _ := w.try(&fsmpb.AllocateToSigner{Pod: w.pod("m"), Keys: keys}).Value.(Allocated); got.Lost > 0 {
+		w.reach(fewerAfterRestore)
+	}
+}
+
+func (w *world) exitHeld() {
+	k := pick(w, w.keys(func(k *fsmpb.Key) bool { return k.GetHolder() != nil }))
+	w.try(&fsmpb.RetireKeys{Pubkeys: [][]byte{k.GetPubkey()}, Reason: RetiredExited})
+}
+
+func (w *world) clearLost() {
+	for _, l := range slices.Collect(w.view().LostKeys()) {
+		pool := w.view().PoolName(l.GetPool())
+		w.try(&fsmpb.ClearLostKeys{Namespace: "ns", Pod: l.GetPod().GetName(), Pool: pool, Fence: l.GetFence()})
+		delete(w.losses, podInPool{l.GetPod().GetName(), pool})
+	}
+}
+
+// noteDemand follows a command that was accepted in the state before.
+func (w *world) noteDemand(before *View, body proto.Message) {
+	switch c := body.(type) {
+	case *fsmpb.Allocate:
+		w.noteRequest(c.GetPod(), c.GetPool(), int(c.GetKeys()))
+	case *fsmpb.AllocateToSigner:
+		w.noteRequest(c.GetPod(), c.GetPool(), int(c.GetKeys()))
+	case interface{ GetPubkeys() [][]byte }:
+		for _, key := range c.GetPubkeys() {
+			w.noteLoss(before, before.Key(key))
+		}
+	}
+	w.forgetReturnedKeys()
+}
+
+// noteRequest takes any lower number as the operator's answer to the losses, as it takes a request
+// for keys that others pay.
+func (w *world) noteRequest(p *fsmpb.Pod, poolName string, keys int) {
+	w.asked[p.GetUid()] = keys
+	pool := w.view().Pool(poolName)
+	id := podInPool{p.GetName(), w.view().PoolName(pool.GetId())}
+	if l := w.losses[id]; l != nil && (keys < l.ordered || pool.GetSettings().GetExternal()) {
+		delete(w.losses, id)
+	}
+}
+
+func (w *world) noteLoss(before *View, was *fsmpb.Key) {
+	holder := was.GetHolder()
+	pool := before.PoolOf(was)
+	if holder == nil || w.isUsableIn(was.GetPubkey(), pool) || before.Pool(pool).GetSettings().GetExternal() {
+		return
+	}
+	id := podInPool{holder.GetName(), pool}
+	if w.losses[id] == nil {
+		w.losses[id] = &podLosses{keys: map[string]bool{}}
+	}
+	l := w.losses[id]
+	held := len(before.Allocation("ns", id.pod).GetKeys())
+	requested := int(before.Request("ns", id.pod).GetKeys())
+	l.ordered = max(l.ordered, w.asked[holder.GetUid()], max(held, requested)+len(l.keys))
+	l.keys[string(was.GetPubkey())] = true
+}
+
+func (w *world) isUsableIn(key []byte, pool string) bool {
+	k := w.view().Key(key)
+	return k != nil && k.GetRetiredReason() == "" && w.view().PoolOf(k) == pool
+}
+
+// forgetReturnedKeys forgets the losses that an import, a move or a restore has undone.
+func (w *world) forgetReturnedKeys() {
+	for id, l := range w.losses {
+		maps.DeleteFunc(l.keys, func(key string, _ bool) bool { return w.isUsableIn([]byte(key), id.pool) })
+		l.ordered = max(l.ordered, len(w.view().Allocation("ns", id.pod).GetKeys())+len(l.keys))
+	}
+}
+
+// checkDemand judges the first transaction for a key by the requests of pods. The state before it
+// is v.
+func (w *world) checkDemand(v *View, k *fsmpb.Key) {
+	if w.level < DefaultsLevel {
+		return
+	}
+	pool := v.PoolOf(k)
+	for r := range v.Requests() {
+		if r.GetPod().FullName() != k.GetReservedBy() {
+			continue
+		}
+		asked := w.asked[r.GetPod().GetUid()]
+		w.forbid(int(r.GetKeys()) > asked, paidForFormerRequest, "%d keys, after %d", r.GetKeys(), asked)
+		if l := w.losses[podInPool{r.GetPod().GetName(), pool}]; l != nil {
+			w.forbid(int(r.GetKeys()) > asked-len(l.keys), lostKeyBought,
+				"%d keys of %d, after %d were lost", r.GetKeys(), asked, len(l.keys))
+		}
+	}
+	awaitsOperator := func(k *fsmpb.Key) bool {
+		key := string(k.GetPubkey())
+		return w.outside[key] == arriving && !w.unfunded[key] && k.GetImported() && IsQuarantinedWithoutPod(k)
+	}
+	w.forbid(!w.needsKey(v, pool, awaitsOperator), paidForImport, "it awaits its confirmation in pool %s", pool)
+}
