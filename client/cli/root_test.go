@@ -40,7 +40,7 @@ func TestUsageErrors(t *testing.T) {
 		{"keys list --quiet=perhaps", `--quiet "perhaps": expected true or false`},
 		{"allocate --keys many", `--keys "many": expected a whole number`},
 		{"allocate --keys many", "keysteward: see keysteward allocate --help"},
-		{"keys", "needs a subcommand: check, confirm-stopped, " +
+		{"keys", "needs a subcommand: check, clear-lost, confirm-stopped, " +
 			"erase, exit, export, generate, history, import, list, move, register, retire, show"},
 		{"keys frob", `unknown command "frob" for "keysteward keys"`},
 		{"keys list --state lost --server SERVER", "choose one of generated"},
