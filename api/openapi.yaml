@@ -79,9 +79,11 @@ paths:
       summary: Allocate keys to a pod
       description: |
         The pod gets its own keys back, otherwise free keys of the pool, otherwise new keys,
-        for which the leader makes deposits. Repeating the request is safe: it joins the
+        for which the leader makes deposits. Repeating the request is safe: it replaces the
         pending one and never plans more keys than requested. `keys` is the total: a higher
-        number adds keys, a lower one takes none away. If deposits are off and the pool has
+        number adds keys, a lower one takes none away. Where the cluster pays, the keys that
+        the pod has lost (`GET /v1/lost-keys`) are subtracted; if none remain, the request is
+        rejected (409 `no-keys-left`). If deposits are off and the pool has
         too few free keys, the request is rejected (409 `pool-short`) and nothing is
         assigned or reserved. A pod can omit its name and UID; if it sends them, they must
         be its own. Roles: admin, operator, pod.
@@ -100,7 +102,7 @@ paths:
             schema: {$ref: "#/components/schemas/AllocationRequest"}
       responses:
         "200":
-          description: The pod holds at least the requested number of keys.
+          description: The pod holds at least the requested number of keys, less `lostKeys`.
           headers:
             X-Request-Id: {$ref: "#/components/headers/RequestId"}
           content:
@@ -229,6 +231,53 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Lease"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/lost-keys:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    get:
+      operationId: listLostKeys
+      tags: [allocations]
+      summary: List the pods whose requests are lowered by lost keys
+      description: |
+        A pod loses a key that exits, is slashed, exported, moved or retired while the pod has it.
+        The count belongs to the pod's namespace and name in one pool. It falls when a key returns,
+        or when the pod asks for fewer keys. Roles: admin, operator, auditor, viewer.
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          description: The counts, by pool and pod. The list is empty while deposits are off.
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/LostKeysList"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/lost-keys/{pool}/{namespace}/{pod}:
+    parameters:
+      - {name: pool, in: path, required: true, schema: {type: string}}
+      - {$ref: "#/components/parameters/Namespace"}
+      - {$ref: "#/components/parameters/PodName"}
+      - {$ref: "#/components/parameters/Forward"}
+    delete:
+      operationId: clearLostKeys
+      tags: [allocations]
+      summary: Let a pod get replacements for its lost keys
+      description: |
+        The pod's next request gets all the keys that it asks for, which can cost deposits.
+        Repeating is safe: if the pod has lost another key since, the answer is 409 `stale-fence`.
+        Needs feature level 14. Roles: admin, operator.
+      parameters:
+        - name: fence
+          in: query
+          required: true
+          description: The `fence` of the count.
+          schema: {type: integer, format: int64, minimum: 0}
+      responses:
+        "204":
+          description: The count is 0.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
         default: {$ref: "#/components/responses/Problem"}
   /assignments:
     parameters:
@@ -4156,7 +4205,7 @@ components:
         name another network than the data belongs to).
 
         Validator keys: `stale-fence`, `key-in-use`, `only-copy`, `seed-exists`,
-        `stale-recipient`, `stale-stop`, `offers-unknown`, `not-ready`, `pool-short` (deposits are off and the pool has too
+        `stale-recipient`, `stale-stop`, `offers-unknown`, `not-ready`, `no-keys-left` (the pod has lost as many keys as it asks for), `pool-short` (deposits are off and the pool has too
         few free keys), `custody-fixed` (the pod asked for keystores before and now for keys
         with the remote signer, or the reverse), `leases-off`, `not-the-holder` (of a lease), `no-watermarks` (the
         servers do not know the chain), `other-chain` (of a slashing protection file),
@@ -4280,7 +4329,31 @@ components:
           type: array
           description: Public keys (0x…) in a fixed order.
           items: {type: string}
+        lostKeys: {type: integer, description: "Only in the answer to a request for keys: the lost keys that were subtracted from it."}
         secrets: {$ref: "#/components/schemas/Sealed"}
+    LostKeys:
+      type: object
+      additionalProperties: false
+      required: [namespace, pod, pool, count, keys, fence]
+      description: What a pod has lost in one pool.
+      properties:
+        namespace: {type: string}
+        pod: {type: string}
+        pool: {type: string}
+        count: {type: integer, description: "The number that is subtracted from the pod's requests."}
+        keys:
+          type: array
+          description: Public keys (0x…) that the pod has lost. There are more than `count` if it has asked for fewer keys since.
+          items: {type: string}
+        fence: {type: integer, format: int64, description: Fencing token; grows with every loss.}
+    LostKeysList:
+      type: object
+      additionalProperties: false
+      required: [pods]
+      properties:
+        pods:
+          type: array
+          items: {$ref: "#/components/schemas/LostKeys"}
     Rest:
       type: object
       additionalProperties: false
@@ -4363,6 +4436,7 @@ components:
         pod: {type: string}
         podUid: {type: string}
         keys: {type: integer, description: Total number of keys for the pod.}
+        lostKeys: {type: integer, description: "Lost keys that were subtracted from the request, and are not in `keys`."}
         held: {type: integer, description: Keys it already holds.}
         ready: {type: integer, description: "Reserved keys that are ready."}
         depositing: {type: integer, description: Reserved keys with a pending deposit.}
@@ -4382,7 +4456,8 @@ components:
             are still held or quarantined), `pool-empty` (the cluster pays for no more keys of the pool), `recently-signed` (the remote signer used the
             keys in this epoch or the one before; no wait with `slashingProtection`),
             `paused` (a pause withholds the keystores, or covers the only free keys),
-            `quarantine` (keys will be free by time alone, so none are paid for),
+            `quarantine` (keys will be free by time alone or await `confirm-stopped`, so none are paid for),
+            `keys-lost` (`keysteward` 0.11.0 or older asks for more keystores than the pod has left),
             `seed-missing`, `sealed`, or a code of `GET /v1/deposits`.
         detail: {type: string}
         since: {type: string, format: date-time}

@@ -77,6 +77,7 @@ var commands = commandTable(
 	}),
 	newCommandRow(keyTxn.observePods, baseLevel, duringRestore, nil),
 	newCommandRow(keyTxn.renewLease, baseLevel, afterRestore, nil),
+	newCommandRow(keyTxn.clearLostKeys, DefaultsLevel, duringRestore, clearingSubject),
 
 	// Keys
 	newCommandRow(depositTxn.generateKeys, baseLevel, afterRestore, nil),

@@ -98,6 +98,7 @@ func (w clusterTxn) raiseFeatureLevel(b *fsmpb.RaiseFeatureLevel) Result {
 	w.meta.FeatureLevel = b.GetLevel()
 	w.resetRunningHash()
 	w.supply.due = true
+	w.keys().markPoolsWithImports()
 	w.signing().markPausedKeys()
 	w.record(auditaction.FeatureLevelRaise, strconv.FormatUint(uint64(b.GetLevel()), 10), "")
 	if holdsBegin && isRestoreOpen(w.meta) {

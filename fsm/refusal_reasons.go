@@ -241,7 +241,9 @@ var (
 		"a pod needs a namespace, a name and a UID of 1 to %d bytes without slashes")
 	refusePodProofInvalid = reason1(Invalid, "pod-proof-invalid", "kind",
 		"a proof of kind %d is none that a Kubernetes shows")
-	refusePoolShort = reason3(PoolShort, "pool-short", "pod missing free",
+	refuseLostKeysChanged = reason1(StaleFence, "lost-keys-changed", "pod", "")
+	refuseNoKeysLeft      = reason3(NoKeysLeft, "no-keys-left", "pod asked pool", "")
+	refusePoolShort       = reason3(PoolShort, "pool-short", "pod missing free",
 		"pod %s lacks %s, the pool has %d, and no deposits are made: nothing was assigned")
 	refuseProofInvalid            = reason1(Invalid, "proof-invalid", "kind", "a proof of kind %d proves nothing")
 	refuseProviderHasClusters     = reason1(InUse, "provider-has-clusters", "provider", "")

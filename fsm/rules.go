@@ -235,4 +235,10 @@ const (
 	// A restore notes the keys of the backup that stay erased, and every import that it undoes.
 	// Before, it noted only the first imports.
 	restoresNoteAllSecrets rule = DefaultsLevel
+	// A pod's request replaces its pending one. Before, the larger of the two stayed.
+	latestRequestCounts rule = DefaultsLevel
+	// Requests wait for imported keys that await an operator. Before, new keys were paid for.
+	importedKeysAreDue rule = DefaultsLevel
+	// The keys that a pod has lost are subtracted from its requests (key_lost.go).
+	lostKeysAreNotBought rule = DefaultsLevel
 )

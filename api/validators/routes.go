@@ -25,9 +25,10 @@ var (
 		},
 		Object: podOfPath,
 	}
-	ownReaders = httpserver.Access{Rule: access.Readers, Object: httpserver.OwnOnly}
-	pausers    = httpserver.Access{Rule: access.Changers, Object: httpserver.OwnOnly}
-	allReaders = httpserver.Access{Rule: podReaders.Rule, Object: httpserver.OwnOnly}
+	podChangers = httpserver.Access{Rule: access.Changers, Object: podOfPath}
+	ownReaders  = httpserver.Access{Rule: access.Readers, Object: httpserver.OwnOnly}
+	pausers     = httpserver.Access{Rule: access.Changers, Object: httpserver.OwnOnly}
+	allReaders  = httpserver.Access{Rule: podReaders.Rule, Object: httpserver.OwnOnly}
 )
 
 // Routes returns the API operations on validator keys.
@@ -85,6 +86,8 @@ func (s *Service) Routes() []httpserver.Route {
 		op(post, "/v1/allocations/{namespace}/{pod}/lease", renewers.WithSessions(), onLeader,
 			s.renewLease, "podUid", "fence", "begin").
 			OnAnyNetwork(),
+		op(get, "/v1/lost-keys", ownReaders.WithSessions(), reads, s.listLostKeys),
+		op(del, "/v1/lost-keys/{pool}/{namespace}/{pod}", podChangers.NoSessions(), onLeader, clearLostKeys, "fence"),
 		op(get, "/v1/keys", ownReaders.WithSessions(), reads, requireKnownPool(s.listKeys), "pool",
 			"state", "validatorIndex", "cursor", "limit"),
 		op(get, "/v1/keys/{pubkey}", allReaders.WithSessions(), reads, s.getKey),

@@ -1043,6 +1043,24 @@ func (e ListKeyEventsParamsConsistency) Valid() bool {
 	}
 }
 
+// Defines values for ListLostKeysParamsConsistency.
+const (
+	ListLostKeysParamsConsistencyLinearizable ListLostKeysParamsConsistency = "linearizable"
+	ListLostKeysParamsConsistencyStale        ListLostKeysParamsConsistency = "stale"
+)
+
+// Valid indicates whether the value is a known member of the ListLostKeysParamsConsistency enum.
+func (e ListLostKeysParamsConsistency) Valid() bool {
+	switch e {
+	case ListLostKeysParamsConsistencyLinearizable:
+		return true
+	case ListLostKeysParamsConsistencyStale:
+		return true
+	default:
+		return false
+	}
+}
+
 // Defines values for ListPoolsParamsConsistency.
 const (
 	ListPoolsParamsConsistencyLinearizable ListPoolsParamsConsistency = "linearizable"
@@ -1775,8 +1793,11 @@ type Allocation struct {
 	LastSignedEpochs map[string]int64 `json:"lastSignedEpochs,omitempty,omitzero"`
 
 	// LeaseEndsInMs Cluster time until the holder's lease expires, in milliseconds; absent without a lease.
-	LeaseEndsInMs int64  `json:"leaseEndsInMs,omitempty,omitzero"`
-	Namespace     string `json:"namespace"`
+	LeaseEndsInMs int64 `json:"leaseEndsInMs,omitempty,omitzero"`
+
+	// LostKeys Only in the answer to a request for keys: the lost keys that were subtracted from it.
+	LostKeys  int    `json:"lostKeys,omitempty,omitzero"`
+	Namespace string `json:"namespace"`
 
 	// Node Kubernetes node on which the pod was last seen.
 	Node   string `json:"node,omitempty,omitzero"`
@@ -3693,6 +3714,26 @@ type Loss struct {
 	TxHash  string `json:"txHash"`
 }
 
+// LostKeys What a pod has lost in one pool.
+type LostKeys struct {
+	// Count The number that is subtracted from the pod's requests.
+	Count int `json:"count"`
+
+	// Fence Fencing token; grows with every loss.
+	Fence int64 `json:"fence"`
+
+	// Keys Public keys (0x…) that the pod has lost. There are more than `count` if it has asked for fewer keys since.
+	Keys      []string `json:"keys"`
+	Namespace string   `json:"namespace"`
+	Pod       string   `json:"pod"`
+	Pool      string   `json:"pool"`
+}
+
+// LostKeysList defines model for LostKeysList.
+type LostKeysList struct {
+	Pods []LostKeys `json:"pods"`
+}
+
 // Member defines model for Member.
 type Member struct {
 	ID   string `json:"id"`
@@ -4099,6 +4140,9 @@ type PendingAllocation struct {
 
 	// Keys Total number of keys for the pod.
 	Keys int `json:"keys"`
+
+	// LostKeys Lost keys that were subtracted from the request, and are not in `keys`.
+	LostKeys int `json:"lostKeys,omitempty,omitzero"`
 
 	// Missing Keys that are not reserved yet.
 	Missing   int    `json:"missing"`
@@ -4552,7 +4596,8 @@ type Reason struct {
 	// are still held or quarantined), `pool-empty` (the cluster pays for no more keys of the pool), `recently-signed` (the remote signer used the
 	// keys in this epoch or the one before; no wait with `slashingProtection`),
 	// `paused` (a pause withholds the keystores, or covers the only free keys),
-	// `quarantine` (keys will be free by time alone, so none are paid for),
+	// `quarantine` (keys will be free by time alone or await `confirm-stopped`, so none are paid for),
+	// `keys-lost` (`keysteward` 0.11.0 or older asks for more keystores than the pod has left),
 	// `seed-missing`, `sealed`, or a code of `GET /v1/deposits`.
 	Code   string    `json:"code"`
 	Detail string    `json:"detail"`
@@ -5862,6 +5907,20 @@ type ListKeyEventsParams struct {
 
 // ListKeyEventsParamsConsistency defines parameters for ListKeyEvents.
 type ListKeyEventsParamsConsistency string
+
+// ListLostKeysParams defines parameters for ListLostKeys.
+type ListLostKeysParams struct {
+	Consistency ListLostKeysParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+}
+
+// ListLostKeysParamsConsistency defines parameters for ListLostKeys.
+type ListLostKeysParamsConsistency string
+
+// ClearLostKeysParams defines parameters for ClearLostKeys.
+type ClearLostKeysParams struct {
+	// Fence The `fence` of the count.
+	Fence int64 `form:"fence" json:"fence"`
+}
 
 // ListPoolsParams defines parameters for ListPools.
 type ListPoolsParams struct {

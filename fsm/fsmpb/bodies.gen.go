@@ -321,3 +321,7 @@ func (x *DropRejectedExit) asField() isCommand_Body {
 func (x *AllowReplacements) asField() isCommand_Body {
 	return &Command_AllowReplacements{AllowReplacements: x}
 }
+
+func (x *ClearLostKeys) asField() isCommand_Body {
+	return &Command_ClearLostKeys{ClearLostKeys: x}
+}

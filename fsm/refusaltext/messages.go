@@ -215,6 +215,9 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"parent-unknown":            "{kind} {name} does not exist",
 	"pod-invalid":               "a pod needs a namespace, a name and a UID of 1 to {most} bytes without slashes",
 	"pod-proof-invalid":         "invalid proof of termination {kind} from Kubernetes",
+	"lost-keys-changed":         "the lost keys of pod {pod} have changed: check them, and repeat the command",
+	"no-keys-left": "pod {pod} asks for {asked}, but has lost as many in pool {pool}, and lost keys are not " +
+		"replaced: remove the pod, or order new keys with keysteward keys clear-lost {pod} --pool {pool}",
 	"pool-short": "not enough free keys: pod {pod} lacks {missing}, {free} are free, and deposits are disabled: no " +
 		"key was assigned",
 	"proof-invalid": "unknown proof of termination {kind}",

@@ -36,7 +36,7 @@ func KeysCommand(a *kit.App) *cobra.Command {
 		takeKeys(a, show.Command(a, "show PUBLICKEY", showSummary, nil, show.key), shownKey),
 		importCommand(a), exportKeysCommand(a), eraseCommand(a), confirmStoppedCommand(a), retireCommand(a),
 		unretireCommand(a), exitValidatorCommand(a), checkKeysCommand(),
-		historyCommand(a), generateCommand(a), registerCommand(a), moveCommand(a))
+		historyCommand(a), generateCommand(a), registerCommand(a), moveCommand(a), clearLostCommand(a))
 }
 
 func (l *keyListing) keys(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
