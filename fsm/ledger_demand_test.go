@@ -19,6 +19,7 @@ func TestDemandInAnySequence(t *testing.T) {
 	draws := []func(*rapid.T, *stateCopy) proto.Message{
 		drawAllocate, drawAllocate, drawAllocate, drawAllocateToSigner, drawRelease, drawRetire, drawRetireHeld,
 		drawRetireHeld, drawImport, drawReturn, drawStopped, drawClearLost, drawGenerate, drawSign, drawObserve,
+		drawUnretire,
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		s := &sequence{t: t, single: New(), many: []*StateMachine{New()}, ledger: newLedger(), term: 1}

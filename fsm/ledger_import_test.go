@@ -47,6 +47,39 @@ func TestPaidKeyReturnsInAnySequence(t *testing.T) {
 	})
 }
 
+// unretire expects what an import of the key's own secret would do.
+func (l *ledger) unretire(t rapid.TB, c *fsmpb.UnretireKey, before *stateCopy) {
+	t.Helper()
+	k := before.keys[string(c.GetPubkey())]
+	reason := l.retired[string(c.GetPubkey())]
+	if reason == "" {
+		return
+	}
+	require.Equal(t, RetiredOperator, reason, "undid another retirement than an operator's")
+	require.Equal(t, k.GetFence(), c.GetFence(), "undid a retirement that the caller has not seen")
+	require.True(t, l.returns(string(c.GetPubkey()), DefaultsLevel), "key %x returned without a stake", c.GetPubkey())
+	keys := []*fsmpb.ImportedKey{{Pubkey: c.GetPubkey(), Sealed: k.GetSealed()}}
+	l.importKeys(t, &fsmpb.ImportKeys{Keys: keys}, Result{Value: Imported{true}}, before)
+}
+
+func drawUnretire(t *rapid.T, w *stateCopy) proto.Message {
+	var retired []string
+	for _, pubkey := range slices.Sorted(maps.Keys(w.keys)) {
+		if w.keys[pubkey].GetState() == fsmpb.KeyState_KEY_STATE_RETIRED {
+			retired = append(retired, pubkey)
+		}
+	}
+	if len(retired) == 0 {
+		return drawRetire(t, w)
+	}
+	k := w.keys[rapid.SampledFrom(retired).Draw(t, "key")]
+	c := &fsmpb.UnretireKey{Pubkey: k.GetPubkey(), Fence: k.GetFence()}
+	if oneIn(t, 5, "otherFence") {
+		c.Fence++
+	}
+	return c
+}
+
 func (l *ledger) importKeys(t rapid.TB, c *fsmpb.ImportKeys, res Result, before *stateCopy) {
 	t.Helper()
 	fresh, ok := res.Value.(Imported)

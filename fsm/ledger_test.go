@@ -240,6 +240,8 @@ func (l *ledger) check(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Resu
 		l.sign(t, c.GetSignDeposits())
 	case c.GetImportKeys() != nil:
 		l.importKeys(t, c.GetImportKeys(), res, before)
+	case c.GetUnretireKey() != nil:
+		l.unretire(t, c.GetUnretireKey(), before)
 	case c.GetReseal() != nil:
 		l.reseal(c.GetReseal(), before)
 	case c.GetConfirmStopped() != nil:

@@ -200,7 +200,7 @@ func drawBody(t *rapid.T, w *stateCopy) proto.Message {
 		drawSign, drawSign, drawObserve, drawObserve, drawObserve, drawGenerate, drawTick, drawRare,
 		drawReplace, drawAccount,
 		drawSpares,
-		drawRetire, drawClearLost, drawValidators,
+		drawRetire, drawUnretire, drawClearLost, drawValidators,
 		drawImport, drawStopped, drawStopped, drawAdopt, drawSeeFinal,
 		drawKeyring, drawReseal,
 		drawToken, drawSuspension,

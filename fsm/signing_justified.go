@@ -45,9 +45,9 @@ func (v *View) KeystoreSource(pubkeys [][]byte, justified uint64) uint64 {
 }
 
 // EverJustified is like [View.HighestJustified], but no confirmation lowers it.
-func (v *View) EverJustified() uint64 {
-	return max(v.HighestJustified(), v.Meta().GetFormerJustified())
-}
+func (v *View) EverJustified() uint64 { return everJustified(v.Meta()) }
+
+func everJustified(m *fsmpb.Meta) uint64 { return max(m.GetHighestJustified(), m.GetFormerJustified()) }
 
 // OutsideSource returns the part of the former record that still holds for a key, because a signer
 // outside the cluster may have voted with it.

@@ -147,7 +147,7 @@ func (w signingTxn) planConfirmation(
 	}
 	slotsPerEpoch := c.GetSlotsPerEpoch()
 	slot := max(c.GetHeadSlot(), c.GetPresentSlot())
-	counts.HighestJustified = w.view().EverJustified()
+	counts.HighestJustified = everJustified(w.meta)
 	keys, refusal := w.keysToConfirm(c)
 	if refusal != nil {
 		return nil, counts, refusal

@@ -41,7 +41,7 @@ func TestUsageErrors(t *testing.T) {
 		{"allocate --keys many", `--keys "many": expected a whole number`},
 		{"allocate --keys many", "keysteward: see keysteward allocate --help"},
 		{"keys", "needs a subcommand: check, clear-lost, confirm-stopped, " +
-			"erase, exit, export, generate, history, import, list, move, register, retire, show"},
+			"erase, exit, export, generate, history, import, list, move, register, retire, show, unretire"},
 		{"keys frob", `unknown command "frob" for "keysteward keys"`},
 		{"keys list --state lost --server SERVER", "choose one of generated"},
 		{"keys list --frob", "unknown flag: --frob"},
