@@ -7,6 +7,8 @@ import (
 	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/format"
+	"github.com/keysteward/keysteward/node/shell"
 )
 
 // podPage is the page of the pods with one name. A pod that the caller may not see is shown like a
@@ -19,12 +21,16 @@ type podPage struct {
 	// Parts has more than one entry if the pod serves several pools, or if its successor has the
 	// same name.
 	Parts    []podPart
+	Lost     []lostKeys
 	Needs    attentionRows
 	Refusals []wire.SigningRefusals
 	Keys     keyTable
 
 	MayPause, MayRelease, MayWithdraw bool
 }
+
+// lostKeys is the number of keys that are subtracted from the pod's requests to a pool.
+type lostKeys struct{ Keys, Pool, Command string }
 
 type podPart struct {
 	podRow
@@ -45,6 +51,7 @@ func (v *viewRequest) pod() (any, error) {
 	s := &search{state: v.state, call: v.call, namespace: namespace, index: -1}
 	pods := slices.DeleteFunc(s.visiblePods(), func(p listedPod) bool { return p.FullName() != page.FullName })
 	v.addParts(page, s, pods)
+	v.addLostKeys(page)
 	v.addHealth(page, overview.Filter{Namespace: namespace, Pod: name})
 	for _, r := range v.SigningRefusals {
 		if r.Namespace == namespace && r.Pod == name {
@@ -70,6 +77,23 @@ func (v *viewRequest) addParts(page *podPage, s *search, pods []listedPod) {
 		page.MayRelease = page.MayRelease || part.MayRelease
 		page.MayWithdraw = page.MayWithdraw || part.MayWithdraw
 		page.Parts = append(page.Parts, part)
+	}
+}
+
+func (v *viewRequest) addLostKeys(page *podPage) {
+	if v.cfg.Validators.PoolOnly {
+		return
+	}
+	for l := range v.state.LostKeys() {
+		p := l.GetPod()
+		pool := v.state.PoolName(l.GetPool())
+		if p.FullName() == page.FullName && v.call.Caller.SeesInPool(p.GetNamespace(), p.GetName(), pool) {
+			page.Lost = append(page.Lost, lostKeys{
+				Keys:    format.Plural(int(l.GetCount()), "key"),
+				Pool:    pool,
+				Command: "keysteward keys clear-lost " + shell.Join(page.FullName, "--pool", pool),
+			})
+		}
 	}
 }
 

@@ -59,6 +59,9 @@ func TestLostKeysAreListedAndCleared(t *testing.T) {
 	require.Equal(t, keys[:1], first.Keys)
 	ofOthers := h.do("", http.MethodGet, "/v1/lost-keys", "", h.viewerOf("other"))
 	require.Empty(t, read[wire.LostKeysList](t, ofOthers).Pods)
+	const page = "/ui/pod?open=default/web-0"
+	require.Contains(t, h.pageWords(page), "It has lost 1 key of pool default")
+	require.NotContains(t, h.do("", http.MethodGet, page, "", h.viewerOf("other")).Body.String(), "has lost")
 
 	h.exited(keys[1])
 	requireProblem(t, h.allocate("web-0", "uid-2", 2, "?wait=30s"), http.StatusConflict, problem.NoKeysLeft, "")
