@@ -25,7 +25,7 @@ var partialCopies = map[string]string{
 	"setPoolPod: PoolPod":                  "Work Group",
 
 	// These begin a new row, which must not take over the other fields unchecked.
-	"countLostKeys: Pod":          "Uid",
+	"countLosses: Pod":            "Uid",
 	"createToken: Token":          "Cloud User Pod MaxKeys Pools ExtendedWallMs Suspended Revoked",
 	"endRestoreQuarantine: Proof": "Second Check ActiveEpoch RanElsewhere",
 	"keepAccounts: Account":       "Stop ResumedNonce GivenUp UnknownForks",

@@ -85,7 +85,7 @@ func (w *entryTxn) putKey(k *fsmpb.Key) {
 	}
 	w.meta.KeyCounts[k.GetState()]++
 	w.keys().markKeyChanged(old, k)
-	w.keys().uncountReturnedKey(old, k)
+	w.keys().trackLosses(old, k)
 	mustInsert(w.txn, tableKeys, k)
 }
 
@@ -211,6 +211,8 @@ func copyKey(k *fsmpb.Key) *fsmpb.Key {
 		ProvenSecond:         k.GetProvenSecond(),
 		Origin:               k.GetOrigin(),
 		Paused:               k.GetPaused(),
+		FormerHolder:         k.GetFormerHolder(),
+		LowersLosses:         k.GetLowersLosses(),
 	}
 }
 

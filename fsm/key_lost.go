@@ -27,8 +27,21 @@ import (
 //
 // A higher request raises the number of keys that are left only when it is granted. Otherwise
 // correcting a typing mistake, from 40 back to 4, would use up the count.
+//
+// A key remembers its former holder until another pod gets it, for two reasons:
+//
+//   - A pod also loses a key while it is stopped. A keystore is exported only after a release.
+//   - A pod can always have its former keys that are still free, because they cost nothing.
 
-const tableLostKeys = "lost_keys"
+const (
+	tableLostKeys = "lost_keys"
+	// indexFreeAfterPod has the keys of [isFreeAfterAPod], by pool and pod.
+	indexFreeAfterPod = "free_after_pod"
+)
+
+func isFreeAfterAPod(k *fsmpb.Key) bool {
+	return k.GetFormerHolder() != "" && k.GetState() == fsmpb.KeyState_KEY_STATE_FREE
+}
 
 func lostKeysTable() *memdb.TableSchema {
 	return newTable(tableLostKeys, func(l *fsmpb.LostKeys) []byte { return lostKeysID(l.GetPod(), l.GetPool()) })
@@ -63,8 +76,19 @@ func (v *View) KeysAfterLosses(p *fsmpb.Pod, pool, asked uint32) uint32 {
 	if l == nil || v.othersPay(pool) {
 		return asked
 	}
-	left := max(l.GetLeft(), v.keysHeldInPool(p, pool))
-	return max(min(asked, left), asked-min(asked, l.GetCount()))
+	return v.subtractLosses(l, asked, l.GetCount())
+}
+
+// subtractLosses subtracts lost from asked, but goes no lower than the keys that are left.
+func (v *View) subtractLosses(l *fsmpb.LostKeys, asked, lost uint32) uint32 {
+	p := l.GetPod()
+	own := v.keysHeldInPool(p, l.GetPool())
+	for k := range rows[*fsmpb.Key](v.txn, tableKeys, indexFreeAfterPod, lostKeysID(p, l.GetPool())...) {
+		if by := k.GetReservedBy(); !k.GetPaused() && (by == "" || by == p.FullName()) {
+			own++
+		}
+	}
+	return max(min(asked, max(l.GetLeft(), own)), asked-min(asked, lost))
 }
 
 // keysHeldInPool counts the keys of a pool in the allocation of the pod's name. It reads each key,
@@ -119,35 +143,80 @@ func (w keyTxn) raiseKeysLeft(a *fsmpb.Allocation) {
 	}
 }
 
-// countLostKeys adds keys that have just been retired or moved to the count of their holder, and
-// lowers its pending request by them. The argument was is the allocation before that change.
+// countLostKeys adds keys that have just been retired or moved to the count of their holder. The
+// argument was is the allocation before that change.
 func (w keyTxn) countLostKeys(was *fsmpb.Allocation, isLost func(pubkey []byte) bool) {
-	p := was.GetPod()
-	pool := was.GetPool()
-	if !w.follows(lostKeysAreNotBought) || w.view().othersPay(pool) {
-		return
-	}
 	lost := slices.DeleteFunc(slices.Clone(was.GetKeys()), func(pubkey []byte) bool { return !isLost(pubkey) })
-	if len(lost) == 0 {
-		return
+	w.countLosses(loss{pod: was.GetPod(), pool: was.GetPool(), pubkeys: lost})
+}
+
+// loss is the keys of a pool that one command takes from a pod.
+type loss struct {
+	pod     *fsmpb.Pod
+	pool    uint32
+	pubkeys [][]byte
+}
+
+// lossesWithoutHolder returns what their former holders lose with these keys. It must be called
+// before the command changes any allocation.
+func (w keyTxn) lossesWithoutHolder(keys []*fsmpb.Key) (losses []loss) {
+	places := make(map[string]int)
+	for _, k := range keys {
+		p := podNamed(k.GetFormerHolder())
+		if p == nil || k.GetRetiredReason() != "" || IsUnplaced(k) || !w.awaitsFormerKey(p, k) {
+			continue
+		}
+		id := string(lostKeysID(p, PoolID(k)))
+		if _, has := places[id]; !has {
+			places[id] = len(losses)
+			losses = append(losses, loss{pod: p, pool: PoolID(k)})
+		}
+		l := &losses[places[id]]
+		l.pubkeys = append(l.pubkeys, k.GetPubkey())
 	}
-	r := w.request(p)
-	if r.GetPool() != pool {
-		r = nil
+	return losses
+}
+
+// awaitsFormerKey reports whether a pod would take its former key, or buy another in its place. It
+// would not if the key is counted already, or if the pod has gone on with fewer or other keys.
+func (w keyTxn) awaitsFormerKey(p *fsmpb.Pod, k *fsmpb.Key) bool {
+	l := w.view().LostKeysOf(p, PoolID(k))
+	a := w.allocation(p)
+	switch {
+	case isCounted(l, k):
+		return false
+	case a == nil:
+		return true
 	}
-	old := w.view().LostKeysOf(p, pool)
-	n := count32(lost)
-	wanted := max(old.GetLeft(), r.GetKeys(), w.view().keysHeldInPool(p, pool)+n)
-	mustInsert(w.txn, tableLostKeys, &fsmpb.LostKeys{
-		Pod:     &fsmpb.Pod{Namespace: p.GetNamespace(), Name: p.GetName()},
-		Pool:    pool,
-		Count:   old.GetCount() + n,
-		Left:    wanted - n,
-		Pubkeys: unionOfKeys(old.GetPubkeys(), lost),
-		Fence:   w.nextFence(),
-	})
-	if r.GetKeys() > wanted-n {
-		w.lowerRequestTo(r, wanted-n)
+	return a.GetPool() == PoolID(k) && max(l.GetLeft(), w.request(p).GetKeys()) > count32(a.GetKeys())
+}
+
+func isCounted(l *fsmpb.LostKeys, k *fsmpb.Key) bool {
+	isKey := func(pubkey []byte) bool { return bytes.Equal(pubkey, k.GetPubkey()) }
+	return l.GetCount() > 0 && slices.ContainsFunc(l.GetPubkeys(), isKey)
+}
+
+// countLosses raises the counts of pods, and lowers their pending requests.
+func (w keyTxn) countLosses(losses ...loss) {
+	for _, lost := range losses {
+		p := lost.pod
+		n := count32(lost.pubkeys)
+		if n == 0 || !w.follows(lostKeysAreNotBought) || w.view().othersPay(lost.pool) {
+			continue
+		}
+		old := w.view().LostKeysOf(p, lost.pool)
+		l := &fsmpb.LostKeys{
+			Pod:     &fsmpb.Pod{Namespace: p.GetNamespace(), Name: p.GetName()},
+			Pool:    lost.pool,
+			Count:   old.GetCount() + n,
+			Left:    max(old.GetLeft(), w.view().keysHeldInPool(p, lost.pool)+n) - n,
+			Pubkeys: unionOfKeys(old.GetPubkeys(), lost.pubkeys),
+			Fence:   w.nextFence(),
+		}
+		mustInsert(w.txn, tableLostKeys, l)
+		if r := w.request(p); r != nil && r.GetPool() == lost.pool {
+			w.lowerRequestTo(r, w.view().subtractLosses(l, r.GetKeys(), n))
+		}
 	}
 }
 
@@ -160,6 +229,9 @@ func unionOfKeys(a, b [][]byte) [][]byte {
 // lowerRequestTo lowers the total of a pending request. The caller assigns the surplus keys.
 func (w keyTxn) lowerRequestTo(r *fsmpb.Request, keys uint32) {
 	surplus := r.GetKeys() - keys
+	if surplus == 0 {
+		return
+	}
 	if surplus >= r.GetWant() {
 		w.deleteRequest(r)
 		return
@@ -183,21 +255,51 @@ func (w keyTxn) takeLostKeysAlong(was *fsmpb.Allocation, pool uint32) {
 	}
 }
 
-// uncountReturnedKey lowers the count of the pod that has lost a key, if this write of the key puts
-// it back into use in the same pool. The argument old is nil for a new key.
-func (w keyTxn) uncountReturnedKey(old, k *fsmpb.Key) {
-	if !mayBeReturning(old, k) {
+// trackLosses runs before every write of a key. It notes the key's former holder, and lowers the
+// count of the pod that has lost the key once it is back. The argument old is nil for a new key.
+//
+// A key is back only when it needs no further step by an operator. Otherwise the pod's request would
+// wait for that step, with all its other validators down.
+func (w keyTxn) trackLosses(old, k *fsmpb.Key) {
+	if !w.follows(lostKeysAreNotBought) {
 		return
 	}
-	isKey := func(pubkey []byte) bool { return bytes.Equal(pubkey, k.GetPubkey()) }
-	var losers []*fsmpb.LostKeys
+	if k.GetLowersLosses() || mayBeReturning(old, k) {
+		losers := w.losersOf(k)
+		k.LowersLosses = len(losers) > 0 && !needsNoOperator(k)
+		if needsNoOperator(k) {
+			w.uncount(k, losers)
+		}
+	}
+	switch {
+	case k.GetHolder() != nil, k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED:
+		k.FormerHolder = ""
+	case old.GetHolder() != nil:
+		k.FormerHolder = old.GetHolder().FullName()
+	}
+}
+
+func needsNoOperator(k *fsmpb.Key) bool {
+	unconfirmed := IsQuarantinedWithoutPod(k) && k.GetProof() == nil
+	depositMissing := k.GetDepositCheck() == fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING
+	return k.GetRetiredReason() == "" && !k.GetPaused() && !unconfirmed && !depositMissing
+}
+
+// losersOf returns the counts of the key's pool that include the key.
+func (w keyTxn) losersOf(k *fsmpb.Key) (losers []*fsmpb.LostKeys) {
 	for l := range rows[*fsmpb.LostKeys](w.txn, tableLostKeys, indexID, poolKey(PoolID(k))...) {
-		if l.GetCount() > 0 && slices.ContainsFunc(l.GetPubkeys(), isKey) {
+		if isCounted(l, k) {
 			losers = append(losers, l)
 		}
 	}
+	return losers
+}
+
+func (w keyTxn) uncount(k *fsmpb.Key, losers []*fsmpb.LostKeys) {
+	isKey := func(pubkey []byte) bool { return bytes.Equal(pubkey, k.GetPubkey()) }
 	for _, l := range losers {
 		mustInsert(w.txn, tableLostKeys, withFewerLosses(l, 1, slices.DeleteFunc(slices.Clone(l.GetPubkeys()), isKey)))
+		k.FormerHolder = l.GetPod().FullName()
 	}
 }
 

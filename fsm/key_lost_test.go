@@ -28,7 +28,7 @@ func holdingFour(t *testing.T, options ...poolOption) (*replica, [][]byte) {
 	keys := pubkeys(1<<20, 4)
 	for _, key := range keys {
 		r.importInto("x", key)
-		r.ok(&fsmpb.ConfirmStopped{Pubkey: key, Fence: r.View().Key(key).GetFence(), Proof: proof()})
+		r.confirmKey(key)
 	}
 	require.Len(t, r.askAs("1", "x", 4).Allocation.GetKeys(), 4)
 	return r, keys
@@ -41,6 +41,11 @@ func (r *replica) importInto(pool string, key []byte) {
 	r.ok(c)
 }
 
+func (r *replica) confirmKey(key []byte) {
+	r.t.Helper()
+	r.ok(&fsmpb.ConfirmStopped{Pubkey: key, Fence: r.View().Key(key).GetFence(), Proof: proof()})
+}
+
 func (r *replica) releaseA() {
 	r.t.Helper()
 	r.ok(&fsmpb.Release{Namespace: "ns", Pod: "a", Fence: r.View().Allocation("ns", "a").GetFence()})
@@ -49,11 +54,9 @@ func (r *replica) releaseA() {
 func TestLostKeyIsNotBoughtAgain(t *testing.T) {
 	t.Parallel()
 	for name, lose := range map[string]func(*replica, []byte){
-		"exit":     func(r *replica, key []byte) { r.retire(RetiredExited, key) },
-		"slashing": func(r *replica, key []byte) { r.retire(RetiredSlashed, key) },
-		"retirement": func(r *replica, key []byte) {
-			r.ok(&fsmpb.RetireKeys{Pubkeys: [][]byte{key}, Reason: RetiredOperator, Force: true})
-		},
+		"exit":       func(r *replica, key []byte) { r.retire(RetiredExited, key) },
+		"slashing":   func(r *replica, key []byte) { r.retire(RetiredSlashed, key) },
+		"retirement": func(r *replica, key []byte) { r.retireByForce(key) },
 		"export": func(r *replica, key []byte) {
 			r.ok(&fsmpb.ExportKeys{Pubkeys: [][]byte{key}, ExportId: "e", Force: true})
 		},
@@ -70,6 +73,15 @@ func TestLostKeyIsNotBoughtAgain(t *testing.T) {
 			require.Equal(t, 3, total(r.askAs("2", "x", 4)), "the count outlasts the UID and the release")
 			other, _ := r.do(&fsmpb.AllocateToSigner{Pod: testPod("b", "b"), Keys: 4, Pool: "x"}).Value.(Allocated)
 			require.Equal(t, 4, total(other))
+		})
+		t.Run(name+" after a release", func(t *testing.T) {
+			t.Parallel()
+			r, keys := holdingFour(t)
+			r.releaseA()
+			require.Nil(t, r.View().Key(keys[0]).GetHolder())
+			lose(r, keys[0])
+			require.Equal(t, 3, total(r.askAs("2", "x", 4)))
+			require.Equal(t, 3, total(r.askAs("2", "x", 3)), "lowering subtracts once")
 		})
 	}
 }
@@ -109,8 +121,74 @@ func TestKeyLowersTheCountOnlyInThePoolThatLostIt(t *testing.T) {
 	r.importInto("y", keys[0])
 	require.Equal(t, 3, total(r.askAs("1", "x", 4)))
 	r.ok(&fsmpb.MoveKeys{Pubkeys: keys[:1], Pool: "x"})
-	require.Equal(t, 4, total(r.askAs("1", "x", 4)))
-	require.Zero(t, r.View().Shortfall(), "the pod waits for the returned key")
+	require.Equal(t, 3, total(r.askAs("1", "x", 4)), "the pod does not wait for an operator")
+	r.confirmKey(keys[0])
+	require.Equal(t, 6, total(r.askAs("1", "x", 6)))
+}
+
+func TestKeyThatReturnsAndLeavesAgainIsLostOnce(t *testing.T) {
+	t.Parallel()
+	for name, meanwhile := range map[string]func(*replica, []byte){
+		"unconfirmed": func(*replica, []byte) {},
+		"free":        (*replica).confirmKey,
+		"awaited by the pod": func(r *replica, key []byte) {
+			r.ok(&fsmpb.ConfirmStopped{Pubkey: key, Fence: r.View().Key(key).GetFence(), Proof: proof(), WaitMs: 1000})
+			require.EqualValues(r.t, 4, r.askAs("1", "x", 4).Request.GetKeys())
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r, keys := holdingFour(t)
+			r.retireByForce(keys[0])
+			r.ok(&fsmpb.UnretireKey{Pubkey: keys[0], Fence: r.View().Key(keys[0]).GetFence()})
+			meanwhile(r, keys[0])
+			r.retire(RetiredExited, keys[0])
+			require.Nil(t, r.View().Request("ns", "a"))
+			got := r.askAs("1", "x", 4)
+			require.Equal(t, 3, total(got))
+			require.EqualValues(t, 1, got.Lost)
+		})
+	}
+}
+
+func TestPodThatAskedForFewerKeys(t *testing.T) {
+	t.Parallel()
+	shrunk := func(t *testing.T) (r *replica, kept, givenUp []byte) {
+		t.Helper()
+		r, keys := holdingFour(t)
+		r.releaseA()
+		require.Equal(t, keys[:3], r.askAs("2", "x", 3).Allocation.GetKeys())
+		return r, keys[0], keys[3]
+	}
+	t.Run("gets its former key in place of a lost one", func(t *testing.T) {
+		t.Parallel()
+		r, kept, givenUp := shrunk(t)
+		r.retire(RetiredExited, kept)
+		require.Contains(t, r.askAs("2", "x", 3).Allocation.GetKeys(), givenUp)
+	})
+	t.Run("does not lose the key that it gave up", func(t *testing.T) {
+		t.Parallel()
+		r, _, givenUp := shrunk(t)
+		r.retire(RetiredExited, givenUp)
+		require.Equal(t, 4, total(r.askAs("2", "x", 4)))
+	})
+}
+
+func TestLossDuringAMistakenRequestOutlastsTheCorrection(t *testing.T) {
+	t.Parallel()
+	r, keys := holdingFour(t)
+	r.askAs("1", "x", 40)
+	r.retire(RetiredExited, keys[0])
+	require.EqualValues(t, 39, r.View().Request("ns", "a").GetKeys())
+	require.Equal(t, 3, total(r.askAs("1", "x", 4)))
+}
+
+func TestPodWhoseKeysMoveInTwoStepsGetsThemAll(t *testing.T) {
+	t.Parallel()
+	r, keys := holdingFour(t)
+	r.ok(&fsmpb.MoveKeys{Pubkeys: keys[:1], Pool: "y"})
+	r.ok(&fsmpb.MoveKeys{Pubkeys: keys[1:], Pool: "y"})
+	require.ElementsMatch(t, keys, r.askAs("1", "y", 4).Allocation.GetKeys())
 }
 
 func TestPodThatMovesWithItsKeysBuysInNeitherPool(t *testing.T) {

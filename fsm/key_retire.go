@@ -127,12 +127,15 @@ type retirement struct {
 	removed  map[string]bool
 	requests []*fsmpb.Pod
 	holders  []*fsmpb.Pod
+	// keys has the rows from before the retirement.
+	keys []*fsmpb.Key
 }
 
 func newRetirement() *retirement { return &retirement{removed: make(map[string]bool)} }
 
 func (g *retirement) add(was *fsmpb.Key) {
 	g.removed[string(was.GetPubkey())] = true
+	g.keys = append(g.keys, was)
 	if p := reserverOf(was); p != nil {
 		g.requests = addPod(g.requests, p)
 	}
@@ -191,6 +194,7 @@ func (w keyTxn) recordRetirement(was, k *fsmpb.Key) {
 
 // detachRetiredKeys removes retired keys from the requests and allocations that list them.
 func (w keyTxn) detachRetiredKeys(g *retirement) {
+	losses := w.lossesWithoutHolder(g.keys)
 	for _, p := range g.requests {
 		w.removeFromRequest(p, g.removed)
 	}
@@ -209,6 +213,7 @@ func (w keyTxn) detachRetiredKeys(g *retirement) {
 			ended = append(ended, a)
 		}
 	}
+	w.countLosses(losses...)
 	for _, a := range ended {
 		w.forgetKeystores(a)
 	}

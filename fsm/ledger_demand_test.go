@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"testing"
@@ -38,7 +39,9 @@ type lostByPod struct {
 	count int
 	// ordered is the number of keys from which the count is subtracted.
 	ordered int
-	keys    map[string]bool
+	// justLost is the number of keys that the present command has taken.
+	justLost int
+	keys     map[string]bool
 }
 
 // lose counts the keys that a retirement takes from pods. It runs before they are marked as
@@ -47,32 +50,80 @@ func (l *ledger) lose(c *fsmpb.RetireKeys, before *stateCopy) {
 	if before.meta.GetFeatureLevel() < DefaultsLevel {
 		return
 	}
-	for name, a := range before.allocations {
-		gone := slices.DeleteFunc(slices.Clone(a.GetKeys()), func(key []byte) bool {
-			return !slices.ContainsFunc(c.GetPubkeys(), func(other []byte) bool { return slices.Equal(key, other) })
-		})
-		if len(gone) == 0 {
-			continue
+	gone := map[string]map[string]bool{}
+	for _, key := range c.GetPubkeys() {
+		if name := l.loserOf(string(key), before); name != "" {
+			if gone[name] == nil {
+				gone[name] = map[string]bool{}
+			}
+			gone[name][string(key)] = true
 		}
+	}
+	for name, keys := range gone {
 		if l.lost[name] == nil {
 			l.lost[name] = &lostByPod{keys: map[string]bool{}}
 		}
 		lost := l.lost[name]
-		lost.ordered = max(lost.ordered, max(len(a.GetKeys()), int(before.requests[name].GetKeys()))+lost.count)
-		lost.count += len(gone)
-		for _, key := range gone {
-			lost.keys[string(key)] = true
+		kept := slices.DeleteFunc(slices.Clone(before.allocations[name].GetKeys()), func(key []byte) bool {
+			return keys[string(key)]
+		})
+		lost.count += len(keys)
+		lost.ordered = max(lost.ordered, len(kept)+lost.count)
+		lost.justLost = len(keys)
+		maps.Copy(lost.keys, keys)
+	}
+}
+
+// loserOf returns the name of the pod that loses a key if it is retired now, or "".
+func (l *ledger) loserOf(key string, before *stateCopy) string {
+	if holder := before.keys[key].GetHolder(); holder != nil {
+		return holder.FullName()
+	}
+	name := l.formerHolders[key]
+	lost := cmp.Or(l.lost[name], &lostByPod{})
+	held := len(before.allocations[name].GetKeys())
+	wanted := max(lost.ordered-lost.count, int(before.requests[name].GetKeys()))
+	hasGoneOn := held > 0 && wanted <= held
+	if l.retired[key] != "" || (lost.keys[key] && lost.count > 0) || hasGoneOn {
+		return ""
+	}
+	return name
+}
+
+// followKeys notes the pods that keys have left, and the lost keys that are back and usable.
+func (l *ledger) followKeys(before, after *stateCopy) {
+	for key, k := range after.keys {
+		imported := l.imports[key]
+		usable := l.retired[key] == "" && imported != nil && imported.confirmed && !k.GetPaused()
+		for name, lost := range l.lost {
+			if usable && l.returning[key] && lost.keys[key] && lost.count > 0 {
+				lost.count--
+				delete(lost.keys, key)
+				l.formerHolders[key] = name
+			}
+		}
+		l.returning[key] = l.returning[key] && !usable
+		holder := before.keys[key].GetHolder()
+		switch {
+		case k.GetHolder() != nil:
+			delete(l.formerHolders, key)
+		case holder != nil && after.meta.GetFeatureLevel() >= DefaultsLevel:
+			l.formerHolders[key] = holder.FullName()
 		}
 	}
 }
 
-func (l *ledger) getBack(pubkey string) {
-	for _, lost := range l.lost {
-		if lost.keys[pubkey] && lost.count > 0 {
-			lost.count--
-			delete(lost.keys, pubkey)
+// ownKeys counts the keys that a pod holds, or held last and can have again at no cost.
+func (l *ledger) ownKeys(name string, state *stateCopy) int {
+	own := len(l.alive(state.allocations[name]))
+	for key, holder := range l.formerHolders {
+		k := state.keys[key]
+		isFree := k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && !k.GetPaused() && l.retired[key] == ""
+		if holder == name && isFree && cmp.Or(k.GetReservedBy(), name) == name {
+			own++
 		}
 	}
+	return own
 }
 
 func (l *ledger) clearLost(c *fsmpb.ClearLostKeys) {
@@ -83,17 +134,17 @@ func (l *ledger) clearLost(c *fsmpb.ClearLostKeys) {
 }
 
 // subtractLost returns the command for the keys that the pod must get.
-func (l *ledger) subtractLost(c *fsmpb.Command) *fsmpb.Command {
+func (l *ledger) subtractLost(c *fsmpb.Command, before *stateCopy) *fsmpb.Command {
 	asked := allocateOf(c)
 	name := asked.GetPod().FullName()
 	lost := l.lost[name]
 	if asked == nil || lost == nil {
 		return c
 	}
-	if lowered := lost.ordered - int(asked.GetKeys()); lowered > 0 {
-		lost.count -= lowered
-		lost.ordered -= lowered
-	}
+	left := max(lost.ordered-lost.count, l.ownKeys(name, before))
+	usedUp := lost.count - min(lost.count, max(0, int(asked.GetKeys())-left))
+	lost.count -= usedUp
+	lost.ordered -= usedUp
 	if lost.count <= 0 || asked.GetPoolOnly() {
 		delete(l.lost, name)
 		return c
@@ -119,16 +170,18 @@ func checkLatestRequest(t rapid.TB, c *fsmpb.Allocate, answer Allocated, after *
 }
 
 // checkLost checks the counts, and that a retirement has lowered the pending requests.
-func (l *ledger) checkLost(t rapid.TB, c *fsmpb.Command, before, after *stateCopy) {
+func (l *ledger) checkLost(t rapid.TB, before, after *stateCopy) {
 	t.Helper()
+	l.followKeys(before, after)
 	counts := map[string]int{}
 	for name, lost := range l.lost {
+		if r := after.requests[name]; r != nil && lost.justLost > 0 {
+			require.Equal(t, l.stillWanted(name, before), r.GetKeys(), "a lost key is replaced")
+		}
+		lost.justLost = 0
 		lost.ordered = max(lost.ordered, len(after.allocations[name].GetKeys())+lost.count)
 		if lost.count > 0 {
 			counts[name] = lost.count
-		}
-		if r := after.requests[name]; r != nil {
-			require.Equal(t, l.stillWanted(c, name, before, r.GetKeys()), r.GetKeys(), "a lost key is replaced")
 		}
 	}
 	stored := map[string]int{}
@@ -138,13 +191,14 @@ func (l *ledger) checkLost(t rapid.TB, c *fsmpb.Command, before, after *stateCop
 	require.Equal(t, counts, stored, "the counts of lost keys")
 }
 
-// stillWanted returns what remains of a pod's request for this many keys after the command.
-func (l *ledger) stillWanted(c *fsmpb.Command, name string, before *stateCopy, keys uint32) uint32 {
-	a := before.allocations[name]
-	if lost := l.lost[name]; lost != nil && c.GetRetireKeys() != nil && len(l.alive(a)) < len(a.GetKeys()) {
-		return min(before.requests[name].GetKeys(), uint32(lost.ordered-lost.count))
+// stillWanted returns what remains of a pod's pending request after the present command.
+func (l *ledger) stillWanted(name string, before *stateCopy) uint32 {
+	keys := int(before.requests[name].GetKeys())
+	if lost := l.lost[name]; lost != nil {
+		left := max(lost.ordered-lost.count, l.ownKeys(name, before))
+		keys = max(keys-lost.justLost, min(keys, left))
 	}
-	return keys
+	return uint32(keys)
 }
 
 func drawRetireHeld(t *rapid.T, w *stateCopy) proto.Message {

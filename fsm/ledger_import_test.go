@@ -90,7 +90,7 @@ func (l *ledger) importKeys(t rapid.TB, c *fsmpb.ImportKeys, res Result, before 
 		if l.returns(string(k.GetPubkey()), before.meta.GetFeatureLevel()) {
 			require.True(t, fresh[i], "key %x did not return", k.GetPubkey())
 			delete(l.retired, string(k.GetPubkey()))
-			l.getBack(string(k.GetPubkey()))
+			l.returning[string(k.GetPubkey())] = true
 			back := &imported{sealed: string(k.GetSealed())}
 			if was := l.imports[string(k.GetPubkey())]; was != nil && was.adopted {
 				back = &imported{adopted: true}

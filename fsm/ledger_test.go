@@ -166,6 +166,10 @@ type ledger struct {
 	final    *fsmpb.FinalBlock       // the block that every chain must have
 	tokens   map[string]*fsmpb.Token // ID → token that was created and not revoked
 	lost     map[string]*lostByPod   // pod name → what it has lost
+	// formerHolders has the pod that had a key last.
+	formerHolders map[string]string
+	// returning has the keys whose retirement has ended, until they are usable.
+	returning map[string]bool
 }
 
 type holding struct {
@@ -198,6 +202,7 @@ func newLedger() *ledger {
 		retired: map[string]string{}, seen: map[string]string{},
 		imports: map[string]*imported{}, searches: map[string]*searched{},
 		tokens: map[string]*fsmpb.Token{}, lost: map[string]*lostByPod{},
+		formerHolders: map[string]string{}, returning: map[string]bool{},
 	}
 }
 
@@ -216,7 +221,7 @@ func (l *ledger) check(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Resu
 		require.Equal(t, after.meta.GetAppliedTerm(), c.GetSession(), "accepted from a leader that is none")
 	}
 	l.ended = map[string]bool{}
-	c = l.subtractLost(c)
+	c = l.subtractLost(c, before)
 	switch {
 	case c.GetClearLostKeys() != nil:
 		l.clearLost(c.GetClearLostKeys())
@@ -307,7 +312,7 @@ func (l *ledger) check(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Resu
 	l.checkStops(t, after)
 	l.checkImports(t, before, after)
 	l.checkRetired(t, before, after)
-	l.checkLost(t, c, before, after)
+	l.checkLost(t, before, after)
 	requireKeystoresFollowTheirPods(t, before, c, after)
 	l.checkSpares(t, after)
 	checkRequests(t, after)
@@ -478,7 +483,7 @@ func (l *ledger) checkAllocations(t rapid.TB, c *fsmpb.Command, before, after *s
 			"the fence of %s went from %d to %d", name, old.GetFence(), a.GetFence())
 		require.GreaterOrEqual(t, a.GetFence(), old.GetFence())
 		if len(a.GetKeys()) > len(had) {
-			want := l.stillWanted(c, name, before, before.requests[name].GetKeys())
+			want := l.stillWanted(name, before)
 			p := allocateOf(c).GetPod()
 			keys := allocateOf(c).GetKeys()
 			if p != nil && p.FullName() == name {

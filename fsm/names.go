@@ -11,8 +11,11 @@ import (
 
 // reserverOf returns the pod whose request reserves the key, or nil if the key is unreserved. The
 // pod has no UID.
-func reserverOf(k *fsmpb.Key) *fsmpb.Pod {
-	namespace, name, ok := strings.Cut(k.GetReservedBy(), "/")
+func reserverOf(k *fsmpb.Key) *fsmpb.Pod { return podNamed(k.GetReservedBy()) }
+
+// podNamed returns the pod "namespace/name" without a UID, or nil for an empty name.
+func podNamed(fullName string) *fsmpb.Pod {
+	namespace, name, ok := strings.Cut(fullName, "/")
 	if !ok {
 		return nil
 	}

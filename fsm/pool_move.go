@@ -85,6 +85,7 @@ func (v *View) ForeseeMove(c *fsmpb.MoveKeys) (MoveEffects, *Refusal) {
 // Keys cannot be taken away from a pod that has them as keystores. They stay in its allocation
 // until the pod is proven to have stopped. This case arises only during a restore.
 func (w poolTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool, mayFollow func(*fsmpb.Pod) bool) {
+	losses := w.keys().lossesWithoutHolder(keys)
 	var freed []*fsmpb.Key
 	for _, old := range keys {
 		w.recordMove(old, pool.GetId())
@@ -116,6 +117,7 @@ func (w poolTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool, mayFollow func(*fsmpb
 			w.keys().countLostKeys(was, func(pubkey []byte) bool { return moving[string(pubkey)] })
 		}
 	}
+	w.keys().countLosses(losses...)
 	w.keys().free(freed)
 	w.keys().endQuarantinesWithoutPod()
 }

@@ -183,6 +183,9 @@ func keyTable() *memdb.TableSchema {
 		partialIndex(indexReservedDepositing, isReservedDepositing, poolOrdinalKey),
 		partialIndex(indexDue, quarantineEnds, poolOrdinalKey),
 		partialIndex(indexAwaitsOperator, awaitsOperator, poolFenceOrdinalKey),
+		partialIndex(indexFreeAfterPod, isFreeAfterAPod, func(k *fsmpb.Key) []byte {
+			return append(lostKeysID(podNamed(k.GetFormerHolder()), PoolID(k)), ordinalKey(k)...)
+		}),
 		partialIndex(indexAwaitedImports, isAwaitedImport, poolFenceOrdinalKey),
 		partialIndex(indexSharedOrUnplaced, isSharedOrUnplaced, poolOrdinalKey),
 		partialIndex(indexOffered, awaitsDeposit, func(k *fsmpb.Key) []byte {

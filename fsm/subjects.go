@@ -36,7 +36,8 @@ type clusterTxn struct{ *entryTxn }
 //   - Requests: allocateKeys, grantIfReady, trimReservations, withdrawRequest,
 //     withdrawKeystoreRequests, leaveRequest, takeFromRequest and dropPlannedDeposit.
 //   - Allocations: resumeHolding, removeFromAllocation and recordRemoval.
-//   - The keys that pods have lost: countLostKeys, takeLostKeysAlong and uncountReturnedKey.
+//   - The keys that pods have lost: countLostKeys, lossesWithoutHolder, countLosses,
+//     takeLostKeysAlong and trackLosses.
 //   - Quarantines: quarantineAfterOtherSigner, confirmStoppedElsewhere, prolongWait, endLeases,
 //     endQuarantine and endQuarantinesWithoutPod.
 //   - The gate, which says whether a key may be used: gate.

@@ -6738,7 +6738,8 @@ type Pause struct {
 	Block Pause_Block `protobuf:"varint,6,opt,name=block,proto3,enum=keysteward.fsm.v1.Pause_Block" json:"block,omitempty"`
 	// The ID of the export, for BLOCK_EXPORTED.
 	ExportId string `protobuf:"bytes,7,opt,name=export_id,json=exportId,proto3" json:"export_id,omitempty"`
-	// The pause has a further reason, so it does not end when the key's row has the block again.
+	// The pause has a further reason, so it ends neither when the key's row has the block again, nor
+	// by a confirmation for the whole pool.
 	OutlastsBlock bool `protobuf:"varint,8,opt,name=outlasts_block,json=outlastsBlock,proto3" json:"outlasts_block,omitempty"`
 	// The pods that had the keystore in a discarded state, or at the key's retirement. They are set
 	// from HoldLevel on.
@@ -12010,6 +12011,8 @@ type Key struct {
 	// A Pause names this key. The flag is maintained from SafeguardLevel on, and the indexes of free
 	// keys depend on it.
 	Paused bool `protobuf:"varint,49,opt,name=paused,proto3" json:"paused,omitempty"`
+	// A pod has lost the key, which is back in that pool but cannot be used yet (key_lost.go).
+	LowersLosses bool `protobuf:"varint,51,opt,name=lowers_losses,json=lowersLosses,proto3" json:"lowers_losses,omitempty"`
 	// Keys are numbered in the order of their creation.
 	Ordinal uint32 `protobuf:"varint,3,opt,name=ordinal,proto3" json:"ordinal,omitempty"`
 	// The ID of the key's Pool is in the upper 16 bits, and the ID of its DepositTerms in the lower
@@ -12032,6 +12035,9 @@ type Key struct {
 	// The pod ("namespace/name") whose request reserves the key.
 	// Invariant: it is set exactly if a request lists the key, and no other request does.
 	ReservedBy string `protobuf:"bytes,8,opt,name=reserved_by,json=reservedBy,proto3" json:"reserved_by,omitempty"`
+	// The pod ("namespace/name") that had the key last, while no pod has it. It is set from
+	// DefaultsLevel on.
+	FormerHolder string `protobuf:"bytes,50,opt,name=former_holder,json=formerHolder,proto3" json:"former_holder,omitempty"`
 	// Why the key is retired: exited, slashed, withdrawn, foreign, restored, canceled,
 	// operator or exported.
 	// Invariant: it is set exactly if the key is retired.
@@ -12138,6 +12144,13 @@ func (x *Key) GetPaused() bool {
 	return false
 }
 
+func (x *Key) GetLowersLosses() bool {
+	if x != nil {
+		return x.LowersLosses
+	}
+	return false
+}
+
 func (x *Key) GetOrdinal() uint32 {
 	if x != nil {
 		return x.Ordinal
@@ -12183,6 +12196,13 @@ func (x *Key) GetProofFence() uint64 {
 func (x *Key) GetReservedBy() string {
 	if x != nil {
 		return x.ReservedBy
+	}
+	return ""
+}
+
+func (x *Key) GetFormerHolder() string {
+	if x != nil {
+		return x.FormerHolder
 	}
 	return ""
 }
@@ -19247,14 +19267,15 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x03Pod\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x10\n" +
-	"\x03uid\x18\x03 \x01(\tR\x03uid\"\x95\a\n" +
+	"\x03uid\x18\x03 \x01(\tR\x03uid\"\xdf\a\n" +
 	"\x03Key\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.keysteward.fsm.v1.KeyStateR\x05state\x12\x1a\n" +
 	"\bimported\x18\x1e \x01(\bR\bimported\x12\x1a\n" +
 	"\brestored\x18( \x01(\bR\brestored\x12\x1a\n" +
 	"\breturned\x18- \x01(\bR\breturned\x12\x16\n" +
-	"\x06paused\x181 \x01(\bR\x06paused\x12\x18\n" +
+	"\x06paused\x181 \x01(\bR\x06paused\x12#\n" +
+	"\rlowers_losses\x183 \x01(\bR\flowersLosses\x12\x18\n" +
 	"\aordinal\x18\x03 \x01(\rR\aordinal\x12\x16\n" +
 	"\x06origin\x180 \x01(\rR\x06origin\x12\x14\n" +
 	"\x05index\x18\x04 \x01(\x04R\x05index\x12.\n" +
@@ -19263,7 +19284,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\vproof_fence\x18\a \x01(\x04R\n" +
 	"proofFence\x12\x1f\n" +
 	"\vreserved_by\x18\b \x01(\tR\n" +
-	"reservedBy\x12%\n" +
+	"reservedBy\x12#\n" +
+	"\rformer_holder\x182 \x01(\tR\fformerHolder\x12%\n" +
 	"\x0eretired_reason\x18\t \x01(\tR\rretiredReason\x12%\n" +
 	"\x0eretired_detail\x18\x15 \x01(\tR\rretiredDetail\x12)\n" +
 	"\x10validator_status\x18\x16 \x01(\tR\x0fvalidatorStatus\x12'\n" +

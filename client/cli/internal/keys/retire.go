@@ -45,8 +45,8 @@ Steps:
 
 Imported keys and keys in use are retired only with --force:
   - A held key leaves its pod's allocation. The pod signs with it until it is stopped. When
-    the pod requests its keys again, the keystore is removed and another key is allocated,
-    which may need a deposit.
+    the pod requests its keys again, the keystore is removed. The cluster pays for no key in
+    its place.
   - A quarantined key may still be in use: do not run it elsewhere.
   - The cluster may have the only copy of an imported key. It cannot be exported while it is
     retired.
