@@ -47,6 +47,26 @@ func TestWaitingPollDoesNotBringBackALargerRequest(t *testing.T) {
 	}
 }
 
+func TestCorrectionCountsDuringAPause(t *testing.T) {
+	t.Parallel()
+	for _, uid := range []string{"uid-1", "uid-2"} {
+		h := atNewestLevel(t)
+		_, recipient, err := wire.NewRecipient(wire.KEMX25519)
+		require.NoError(t, err)
+		ask := func(uid string, keys int64) wire.PendingAllocation {
+			request := wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: uid, Keys: keys}
+			request.Recipient = recipient
+			return read[wire.PendingAllocation](t, h.post(request, ""))
+		}
+		ask("uid-1", 40)
+		h.pause(`{"all":true}`)
+		ask(uid, 4)
+		require.EqualValues(t, 4, h.node.View().Request("default", "web-0").GetKeys())
+		require.Equal(t, "paused", ask(uid, 40).Reason.Code)
+		require.EqualValues(t, 4, h.node.View().Request("default", "web-0").GetKeys(), "a paused pod orders nothing")
+	}
+}
+
 func TestLostKeysAreListedAndCleared(t *testing.T) {
 	t.Parallel()
 	h := atNewestLevel(t)

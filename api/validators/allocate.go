@@ -47,10 +47,12 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 func (s *Service) awaitKeys(c *httpserver.Call, body allocationBody, poll *allocationPoll) (httpserver.Answer, error) {
 	for poll.waitUntilCommandIsDue() {
 		view := poll.view
-		if refusal := withheldKeystores(view, body); refusal != nil {
+		// A correction must not wait, or the mistake is paid. It gets no secrets any sooner.
+		corrects := lowersPendingRequest(view, body)
+		if refusal := withheldKeystores(view, body); refusal != nil && !corrects {
 			return answerWithheld(view, body, refusal)
 		}
-		if reason, waits := s.delaysKeystores(view, body, heldAllocation(view, body)); waits {
+		if reason, waits := s.delaysKeystores(view, body, heldAllocation(view, body)); waits && !corrects {
 			return waitForKeystores(view, body, reason), nil
 		}
 		if err := poll.admitAgain(); err != nil {
@@ -75,6 +77,11 @@ func (s *Service) awaitKeys(c *httpserver.Call, body allocationBody, poll *alloc
 		poll.noteCommand()
 	}
 	return poll.answerWithoutKeys()
+}
+
+func lowersPendingRequest(view *fsm.View, body allocationBody) bool {
+	pending := int(view.Request(body.Namespace, body.Pod).GetKeys())
+	return view.Meta().GetFeatureLevel() >= fsm.DefaultsLevel && pending > body.keysToGet(view)
 }
 
 // delaysKeystores returns why the keystores of an allocation must wait, although the state machine

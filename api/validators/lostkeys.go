@@ -77,7 +77,7 @@ func lacksKeystores(body allocationBody, a *fsmpb.Allocation) (reason wire.Reaso
 	}
 	return wire.Reason{
 		Code: reasonKeysLost,
-		Detail: fmt.Sprintf("this pod has lost %s, and this version of keysteward cannot take the rest: "+
+		Detail: fmt.Sprintf("this pod has lost %s, and this version of the command cannot take the rest: "+
 			"upgrade it to 0.12.0, or set --keys %d", format.Plural(lost, "key"), len(a.GetKeys())),
 	}, true
 }
