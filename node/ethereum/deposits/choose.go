@@ -98,7 +98,7 @@ func (it *depositIteration) checkPoolSettings(view *fsm.View, k *fsmpb.Key, depo
 			"add it to the servers' --allowed-withdrawal-addresses",
 			view.PoolOf(k), common.BytesToAddress(t.GetCredentials()))
 	case it.cfg.MaxPerDay > 0 && depositCount > it.cfg.MaxPerDay:
-		return waiting.For(waiting.DailyLimit,
+		return waiting.For(waiting.AboveDailyLimit,
 			"one deposit of pool %s counts as %d deposits of --amount-gwei, which exceeds the daily limit: raise "+
 				"--max-deposits-per-day (now %d)",
 			view.PoolOf(k), depositCount, it.cfg.MaxPerDay)

@@ -146,6 +146,21 @@ func TestPoolsArePaidByTheirSettingsAndTheFlags(t *testing.T) {
 	require.NoError(t, s.View().Check())
 }
 
+func TestDepositAboveTheWholeDailyLimitIsNoIntendedWait(t *testing.T) {
+	t.Parallel()
+	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) {
+		cfg.AllowedOwners = []common.Address{poolOwner}
+		cfg.MaxPerDay = 1
+	})
+	s.raiseLevel()
+	s.putPool("large", &fsmpb.PoolSettings{
+		Compounding: true, AmountGwei: 2 * validator.ActivationGwei, Copies: 1, SharedKeys: 1,
+	})
+	s.runUntilStable(s.controller(), s.Begin())
+	require.Empty(t, s.Events())
+	require.Equal(t, string(waiting.AboveDailyLimit), s.Status(), s.Detail())
+}
+
 // interruptedWallet calls a function before each signature.
 type interruptedWallet struct {
 	wallet

@@ -183,8 +183,12 @@ func (it *depositIteration) checkChange(view *fsm.View, s *fsmpb.StakeChange) er
 	}
 	depositCount := it.toDepositCount(s.GetOperation().GetAmountGwei())
 	if left, _ := it.depositsLeftToday(view); depositCount > left {
-		return fmt.Errorf("it counts as %s, and --max-deposits-per-day %d leaves %d: top up less, or later",
-			format.Plural(depositCount, "deposit"), it.cfg.MaxPerDay, left)
+		remedy := "later"
+		if depositCount > it.cfg.MaxPerDay {
+			remedy = "raise the limit"
+		}
+		return fmt.Errorf("it counts as %s, and --max-deposits-per-day %d leaves %d: top up less, or %s",
+			format.Plural(depositCount, "deposit"), it.cfg.MaxPerDay, left, remedy)
 	}
 	return nil
 }

@@ -58,6 +58,7 @@ var depositAdvice = map[waiting.Code]struct {
 	waiting.Unconfigured:     {intended: true, action: "Set --execution-rpc on the servers, or import keys."},
 	waiting.DepositsOff:      {intended: true, action: "Remove --deposits off from the servers, or import keys."},
 	waiting.DailyLimit:       {intended: true, action: "Wait, or raise the servers' --max-deposits-per-day."},
+	waiting.AboveDailyLimit:  {action: "Raise the servers' --max-deposits-per-day, or lower the pool's amount."},
 	waiting.FeeCapReached:    {action: "Wait for lower fees, or raise the servers' --max-fee-gwei."},
 	waiting.ChainUnreachable: {action: "Check the execution client of --execution-rpc."},
 	waiting.ChainSyncing:     {grace: 15 * time.Minute, action: "Wait, or add a synced client to --execution-rpc."},
