@@ -241,4 +241,6 @@ const (
 	importedKeysAreDue rule = DefaultsLevel
 	// The keys that a pod has lost are subtracted from its requests (key_lost.go).
 	lostKeysAreNotBought rule = DefaultsLevel
+	// The pause of a key that runs elsewhere keeps the reason of an operator who has paused it too.
+	findingsKeepOperatorsReasons rule = DefaultsLevel
 )

@@ -141,10 +141,12 @@ func (v *View) PausedKey(t *fsmpb.PauseTarget) *fsmpb.Key {
 }
 
 // EndsWithItsPool reports whether a confirmation for a whole pool ends a key's pause. It does if
-// the only thing known is that the key has signed outside the cluster. A key that was exported or
-// retired, or whose keystore a pod may have, needs a confirmation that names it.
+// the only thing known is that the key has signed outside the cluster. A key that was exported,
+// retired or paused by an operator, or whose keystore a pod may have, needs a confirmation that
+// names it.
 func (v *View) EndsWithItsPool(p *fsmpb.Pause) bool {
-	hasFurtherCause := hasBlock(p) || len(p.GetPods()) > 0 || strings.Contains(p.GetReason(), pausedForExport)
+	hasFurtherCause := hasBlock(p) || p.GetOutlastsBlock() || len(p.GetPods()) > 0 ||
+		strings.Contains(p.GetReason(), pausedForExport)
 	if p.GetCause() != fsmpb.Pause_CAUSE_RUNS_ELSEWHERE || hasFurtherCause {
 		return false
 	}
@@ -211,25 +213,34 @@ func (w signingTxn) targetExists(t *fsmpb.PauseTarget) bool {
 // with one exception: an automatic pause replaces a pause with a different cause. The automatic
 // cause must be stored, because it can require an operator's confirmation before signing resumes.
 func (w signingTxn) pause(t *fsmpb.PauseTarget, cause fsmpb.Pause_Cause, reason string) {
-	if old := w.view().Pause(t); old != nil && (old.GetCause() == cause || cause == fsmpb.Pause_CAUSE_OPERATOR) {
-		if hasBlock(old) {
+	old := w.view().Pause(t)
+	causes := []fsmpb.Pause_Cause{old.GetCause(), cause}
+	keepsBothReasons := w.follows(findingsKeepOperatorsReasons) &&
+		slices.Contains(causes, fsmpb.Pause_CAUSE_OPERATOR) && slices.Contains(causes, fsmpb.Pause_CAUSE_RUNS_ELSEWHERE)
+	if old != nil && (old.GetCause() == cause || cause == fsmpb.Pause_CAUSE_OPERATOR) {
+		if hasBlock(old) || keepsBothReasons {
 			w.addReason(old, reason)
 		}
 		return
 	}
-	mustInsert(w.txn, tablePauses, &fsmpb.Pause{
+	p := &fsmpb.Pause{
 		Target: t,
 		Cause:  cause,
 		Reason: truncate(reason),
 		By:     truncate(w.cmd.GetCaller().GetName()),
 		WallMs: w.cmd.GetWallMs(),
-	})
+	}
+	if keepsBothReasons {
+		p.Reason = truncate(reason + "; also: " + old.GetReason())
+		p.OutlastsBlock = true
+	}
+	mustInsert(w.txn, tablePauses, p)
 	w.recordPause(auditaction.SigningPause, t, reason)
 	w.markPausedKey(t)
 }
 
-// addReason gives a further reason to a pause that stands in for a block (restore_blocks.go). One
-// command ends the pause for both reasons, so the operator must see both.
+// addReason gives a further reason to the pause of a key that runs elsewhere, or may do so
+// (restore_blocks.go). One command ends the pause for both reasons, so the operator must see both.
 func (w signingTxn) addReason(old *fsmpb.Pause, reason string) {
 	p := outlastingBlock(old)
 	if further := "; also: " + reason; w.follows(keysRememberKeystores) && !strings.Contains(p.GetReason(), further) {

@@ -84,3 +84,32 @@ func TestOneRequestResumesThePoolsKeysThatRanElsewhere(t *testing.T) {
 		}, remaining)
 	}
 }
+
+func TestResumeOfAPoolLeavesKeysThatAnOperatorHasPausedToo(t *testing.T) {
+	t.Parallel()
+	h := withSigner(t)
+	h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
+	keys := h.importFreeKeys(30)
+	pauseByOperator := func(pubkey []byte) {
+		h.node.Must(fsmpb.NewCommand(&fsmpb.PauseSigning{
+			Targets: []*fsmpb.PauseTarget{fsm.KeyTarget(pubkey)}, Reason: "its owner runs it",
+		}))
+	}
+	pauseByOperator(keys[0])
+	for _, pubkey := range keys {
+		h.signedElsewhere(fmt.Sprintf("%#x", pubkey))
+	}
+	pauseByOperator(keys[1])
+
+	const warning = "also ends the pause of the whole pool"
+	require.NotContains(t, fmt.Sprint(h.overview().Attention.Items), warning)
+	h.pause(`{"pools":["default"]}`)
+	require.Contains(t, fmt.Sprint(h.overview().Attention.Items), warning)
+
+	const confirmed = `{"targets":{"pools":["default"]},"confirmStopped":true}`
+	remaining := read[wire.Pauses](t, h.do(access.RoleOperator, http.MethodPost, "/v1/signing/resume", confirmed))
+	require.Len(t, remaining.Pauses, 2)
+	for _, p := range remaining.Pauses {
+		require.Contains(t, p.Reason, "its owner runs it")
+	}
+}

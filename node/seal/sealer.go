@@ -82,7 +82,7 @@ type Sealer struct {
 	// unavailable has one entry for each key in keks: the error from the last check of that key, or
 	// nil.
 	unavailable []error
-	// unfinishedRotation is why this node, as the leader, cannot follow a rotation in a KMS, or nil.
+	// unfinishedRotation is why this leader cannot follow a rotation in a KMS, or nil.
 	unfinishedRotation error
 }
 

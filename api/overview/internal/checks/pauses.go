@@ -157,7 +157,7 @@ func manyElsewhereItem(view *fsm.View, pool string, pauses []*fsmpb.Pause) Item 
 		keys[i] = scope.Key(view.PausedKey(p.GetTarget()))
 		since = min(since, p.GetWallMs())
 	}
-	return Item{
+	it := Item{
 		Kind: KeyRunsElsewhere, Reason: ReasonPause, Since: httpserver.Time(since),
 		Scope: scope.KeysOfPool(pool).AlsoFor(keys...),
 		Title: "Many keys of pool " + pool + " run elsewhere",
@@ -167,4 +167,8 @@ func manyElsewhereItem(view *fsm.View, pool string, pauses []*fsmpb.Pause) Item 
 			"If you find no such client, check some of the keys with another beacon node.",
 		Command: "keysteward resume " + shell.Join("--pool", pool) + " --confirm-stopped",
 	}
+	if view.Pause(fsm.PoolTarget(pool)) != nil {
+		it.Action += " The command also ends the pause of the whole pool, so name the keys instead if that must stay."
+	}
+	return it
 }

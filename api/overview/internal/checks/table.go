@@ -38,6 +38,7 @@ var table = []*Check{
 	&paidAfterRetirement,
 	&retiredKeys,
 	&slashedKeys,
+	&unpausedElsewhere,
 	&signedInQuarantine,
 	&pausedSigning,
 	&liftedBans,
