@@ -163,7 +163,7 @@ func (w keyTxn) requestKeys(c keyRequest, want uint32) {
 func (w keyTxn) grantFreeKeys(r *fsmpb.Request) {
 	a := w.extendedAllocation(r)
 	for range r.GetWant() {
-		w.grantKey(copyKey(w.firstKey(indexFree, r.GetPool())), a, r.GetPod())
+		w.grantKey(copyKey(w.preferFormerKey(r, w.firstKey(indexFree, r.GetPool()))), a, r.GetPod())
 	}
 	w.storeGrant(r, a)
 }

@@ -63,7 +63,7 @@ import (
 // the same name has an allocation. A blocked request reserves only keys of that allocation. Within
 // each pool, the oldest unblocked request is served first, from these sources in this order:
 //
-//  1. free keys;
+//  1. free keys, first those that the pod had before;
 //  2. keys whose deposit is under way and that no request reserves;
 //  3. generated keys, for which a deposit is then planned;
 //  4. free keys that are paused, but only for a request that uses the remote signer.
@@ -232,7 +232,7 @@ func (w keyTxn) reserveKeys(r *fsmpb.Request, next func(pool uint32) *fsmpb.Key)
 		if k == nil {
 			break
 		}
-		k = copyKey(k)
+		k = copyKey(w.preferFormerKey(r, k))
 		k.ReservedBy = r.GetPod().FullName()
 		switch k.GetState() {
 		case fsmpb.KeyState_KEY_STATE_FREE:

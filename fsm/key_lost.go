@@ -31,7 +31,8 @@ import (
 // A key remembers its former holder until another pod gets it, for two reasons:
 //
 //   - A pod also loses a key while it is stopped. A keystore is exported only after a release.
-//   - A pod can always have its former keys that are still free, because they cost nothing.
+//   - A pod can always have its former keys that are still free, because they cost nothing. It gets
+//     them before other free keys, so that pods which restart together do not swap their keys.
 
 const (
 	tableLostKeys = "lost_keys"
@@ -39,8 +40,17 @@ const (
 	indexFreeAfterPod = "free_after_pod"
 )
 
-func isFreeAfterAPod(k *fsmpb.Key) bool {
-	return k.GetFormerHolder() != "" && k.GetState() == fsmpb.KeyState_KEY_STATE_FREE
+func isFreeAfterAPod(k *fsmpb.Key) bool { return k.GetFormerHolder() != "" && isUnreservedFree(k) }
+
+// preferFormerKey returns a free key that the request's pod had before, to be used in place of the
+// key k. If there is none, or if k is not free, it returns k.
+func (w keyTxn) preferFormerKey(r *fsmpb.Request, k *fsmpb.Key) *fsmpb.Key {
+	if isUnreservedFree(k) {
+		for former := range rows[*fsmpb.Key](w.txn, tableKeys, indexFreeAfterPod, lostKeysID(r.GetPod(), r.GetPool())...) {
+			return former
+		}
+	}
+	return k
 }
 
 func lostKeysTable() *memdb.TableSchema {
@@ -81,14 +91,23 @@ func (v *View) KeysAfterLosses(p *fsmpb.Pod, pool, asked uint32) uint32 {
 
 // subtractLosses subtracts lost from asked, but goes no lower than the keys that are left.
 func (v *View) subtractLosses(l *fsmpb.LostKeys, asked, lost uint32) uint32 {
-	p := l.GetPod()
-	own := v.keysHeldInPool(p, l.GetPool())
-	for k := range rows[*fsmpb.Key](v.txn, tableKeys, indexFreeAfterPod, lostKeysID(p, l.GetPool())...) {
-		if by := k.GetReservedBy(); !k.GetPaused() && (by == "" || by == p.FullName()) {
-			own++
+	own := v.keysHeldInPool(l.GetPod(), l.GetPool()) + v.freeFormerKeys(l.GetPod(), l.GetPool())
+	return max(min(asked, max(l.GetLeft(), own)), asked-min(asked, lost))
+}
+
+// freeFormerKeys counts the free keys of a pool that the pod had last, and can have again at once.
+func (v *View) freeFormerKeys(p *fsmpb.Pod, pool uint32) (n uint32) {
+	for range rows[*fsmpb.Key](v.txn, tableKeys, indexFreeAfterPod, lostKeysID(p, pool)...) {
+		n++
+	}
+	for _, pubkey := range v.Request(p.GetNamespace(), p.GetName()).GetReserved() {
+		k := v.Key(pubkey)
+		isReady := k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && !k.GetPaused()
+		if isReady && k.GetFormerHolder() == p.FullName() && PoolID(k) == pool {
+			n++
 		}
 	}
-	return max(min(asked, max(l.GetLeft(), own)), asked-min(asked, lost))
+	return n
 }
 
 // keysHeldInPool counts the keys of a pool in the allocation of the pod's name. It reads each key,
@@ -204,12 +223,16 @@ func (w keyTxn) countLosses(losses ...loss) {
 		if n == 0 || !w.follows(lostKeysAreNotBought) || w.view().othersPay(lost.pool) {
 			continue
 		}
+		kept := w.view().keysHeldInPool(p, lost.pool)
+		if kept == 0 {
+			kept = w.view().freeFormerKeys(p, lost.pool)
+		}
 		old := w.view().LostKeysOf(p, lost.pool)
 		l := &fsmpb.LostKeys{
 			Pod:     &fsmpb.Pod{Namespace: p.GetNamespace(), Name: p.GetName()},
 			Pool:    lost.pool,
 			Count:   old.GetCount() + n,
-			Left:    max(old.GetLeft(), w.view().keysHeldInPool(p, lost.pool)+n) - n,
+			Left:    max(old.GetLeft(), kept+n) - n,
 			Pubkeys: unionOfKeys(old.GetPubkeys(), lost.pubkeys),
 			Fence:   w.nextFence(),
 		}
@@ -245,9 +268,9 @@ func (w keyTxn) lowerRequestTo(r *fsmpb.Request, keys uint32) {
 
 // takeLostKeysAlong gives a pod that moves to another pool with its keys the count that it had. Its
 // manifest will ask the new pool for as many keys as the former one.
-func (w keyTxn) takeLostKeysAlong(was *fsmpb.Allocation, pool uint32) {
-	l := w.view().LostKeysOf(was.GetPod(), was.GetPool())
-	if l.GetCount() > w.view().LostKeysOf(was.GetPod(), pool).GetCount() && !w.view().othersPay(pool) {
+func (w keyTxn) takeLostKeysAlong(p *fsmpb.Pod, from, pool uint32) {
+	l := w.view().LostKeysOf(p, from)
+	if l.GetCount() > w.view().LostKeysOf(p, pool).GetCount() && !w.view().othersPay(pool) {
 		l = proto.CloneOf(l)
 		l.Pool = pool
 		l.Fence = w.nextFence()
@@ -258,8 +281,8 @@ func (w keyTxn) takeLostKeysAlong(was *fsmpb.Allocation, pool uint32) {
 // trackLosses runs before every write of a key. It notes the key's former holder, and lowers the
 // count of the pod that has lost the key once it is back. The argument old is nil for a new key.
 //
-// A key is back only when it needs no further step by an operator. Otherwise the pod's request would
-// wait for that step, with all its other validators down.
+// A key is back only when it needs no further step by an operator. Otherwise the pod's request
+// would wait for that step, with all its other validators down.
 func (w keyTxn) trackLosses(old, k *fsmpb.Key) {
 	if !w.follows(lostKeysAreNotBought) {
 		return

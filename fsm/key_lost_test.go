@@ -245,3 +245,31 @@ func TestImportedKeyWithoutDepositIsNotAwaited(t *testing.T) {
 	r.ok(&fsmpb.ObserveImports{Missing: [][]byte{pubkey(1 << 20)}})
 	require.Equal(t, 1, r.View().Shortfall())
 }
+
+func TestStoppedPodsGetTheirOwnKeysBack(t *testing.T) {
+	t.Parallel()
+	r, keys := holdingFour(t)
+	askAsB := func(uid string, n uint32) Allocated {
+		got, _ := r.do(&fsmpb.AllocateToSigner{Pod: testPod("b", uid), Keys: n, Pool: "x"}).Value.(Allocated)
+		return got
+	}
+	r.releaseA()
+	require.Equal(t, keys[:2], r.askAs("2", "x", 2).Allocation.GetKeys())
+	fence := askAsB("b1", 2).Allocation.GetFence()
+	r.releaseA()
+	r.ok(&fsmpb.Release{Namespace: "ns", Pod: "b", Fence: fence})
+	require.Equal(t, keys[2:], askAsB("b2", 2).Allocation.GetKeys())
+
+	r.retire(RetiredExited, keys[0])
+	askAsB("b2", 3)
+	require.Equal(t, 1, total(r.askAs("3", "x", 1)), "lowering subtracts once, even if another pod has the key")
+}
+
+func TestStoppedPodTakesItsCountAlongWithItsKeys(t *testing.T) {
+	t.Parallel()
+	r, keys := holdingFour(t)
+	r.retire(RetiredExited, keys[0])
+	r.releaseA()
+	r.ok(&fsmpb.MoveKeys{Pubkeys: keys[1:], Pool: "y"})
+	require.Equal(t, 3, total(r.askAs("2", "y", 4)))
+}

@@ -109,12 +109,17 @@ func (w poolTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool, mayFollow func(*fsmpb
 			a.Fence = w.nextFence()
 			a.SinceWallMs = w.cmd.GetWallMs()
 			mustInsert(w.txn, tableAllocations, a)
-			w.keys().takeLostKeysAlong(was, pool.GetId())
+			w.keys().takeLostKeysAlong(p, was.GetPool(), pool.GetId())
 		default:
 			freed = append(freed, w.takeKeysFromPod(a, moving)...)
 		}
 		if was.GetPool() != pool.GetId() {
 			w.keys().countLostKeys(was, func(pubkey []byte) bool { return moving[string(pubkey)] })
+		}
+	}
+	for _, l := range losses {
+		if w.allocation(l.pod) == nil && w.view().freeFormerKeys(l.pod, l.pool) == 0 {
+			w.keys().takeLostKeysAlong(l.pod, l.pool, pool.GetId())
 		}
 	}
 	w.keys().countLosses(losses...)

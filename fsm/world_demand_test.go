@@ -93,9 +93,9 @@ func (w *world) clearLost() {
 func (w *world) noteDemand(before *View, body proto.Message) {
 	switch c := body.(type) {
 	case *fsmpb.Allocate:
-		w.noteRequest(c.GetPod(), c.GetPool(), int(c.GetKeys()))
+		w.noteRequest(before, c.GetPod(), c.GetPool(), int(c.GetKeys()))
 	case *fsmpb.AllocateToSigner:
-		w.noteRequest(c.GetPod(), c.GetPool(), int(c.GetKeys()))
+		w.noteRequest(before, c.GetPod(), c.GetPool(), int(c.GetKeys()))
 	case interface{ GetPubkeys() [][]byte }:
 		for _, key := range c.GetPubkeys() {
 			w.noteLoss(before, before.Key(key))
@@ -105,12 +105,23 @@ func (w *world) noteDemand(before *View, body proto.Message) {
 }
 
 // noteRequest takes any lower number as the operator's answer to the losses, as it takes a request
-// for keys that others pay.
-func (w *world) noteRequest(p *fsmpb.Pod, poolName string, keys int) {
+// for keys that others pay. A pod that has given up keys had a higher number before.
+func (w *world) noteRequest(before *View, p *fsmpb.Pod, poolName string, keys int) {
 	w.asked[p.GetUid()] = keys
 	pool := w.view().Pool(poolName)
 	id := podInPool{p.GetName(), w.view().PoolName(pool.GetId())}
-	if l := w.losses[id]; l != nil && (keys < l.ordered || pool.GetSettings().GetExternal()) {
+	l := w.losses[id]
+	if l == nil {
+		return
+	}
+	had := len(before.Allocation("ns", id.pod).GetKeys()) + len(l.keys)
+	for k := range before.Keys(nil) {
+		isFree := k.GetState() == fsmpb.KeyState_KEY_STATE_FREE
+		if isFree && k.GetFormerHolder() == p.FullName() && before.PoolOf(k) == id.pool {
+			had++
+		}
+	}
+	if keys < max(l.ordered, had) || pool.GetSettings().GetExternal() {
 		delete(w.losses, id)
 	}
 }
@@ -164,8 +175,8 @@ func (w *world) checkDemand(v *View, k *fsmpb.Key) {
 		}
 	}
 	awaitsOperator := func(k *fsmpb.Key) bool {
-		key := string(k.GetPubkey())
-		return w.outside[key] == arriving && !w.unfunded[key] && k.GetImported() && IsQuarantinedWithoutPod(k)
+		arrives := w.outside[string(k.GetPubkey())] == arriving && !w.unfunded[string(k.GetPubkey())]
+		return arrives && k.GetImported() && IsQuarantinedWithoutPod(k)
 	}
 	w.forbid(!w.needsKey(v, pool, awaitsOperator), paidForImport, "it awaits its confirmation in pool %s", pool)
 }

@@ -95,7 +95,7 @@ func (d *discovery) step(ctx context.Context) (waiting string, err error) {
 			return "", err
 		}
 		if obstacle := d.startObstacle(config, self); obstacle != nil {
-			return obstacle.Error(), nil
+			return obstacle.Error(), nil //nolint:nilerr // the obstacle is a reason to wait, not a failure
 		}
 		return d.noLeaderReason(ctx, config, hasLeader), nil
 	case member && hasLeader:

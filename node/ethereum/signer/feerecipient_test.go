@@ -18,7 +18,12 @@ func TestZeroAddressIsNotRegisteredOnMainnet(t *testing.T) {
 		by := requester("pod", "1")
 		key := c.allocate(by)
 		sign := func(kind message.Type, recipient [20]byte) string {
-			if _, err := c.Sign(t.Context(), by, key, &message.Message{Type: kind, FeeRecipient: &recipient}); err != nil {
+			if _, err := c.Sign(
+				t.Context(),
+				by,
+				key,
+				&message.Message{Type: kind, FeeRecipient: &recipient},
+			); err != nil {
 				return ReasonOf(err)
 			}
 			return ""

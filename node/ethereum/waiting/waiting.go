@@ -49,8 +49,8 @@ const (
 	DepositsOff Code = "deposits-off"
 	// DailyLimit means that the limit of deposits within 24 hours is reached.
 	DailyLimit Code = "daily-limit"
-	// AboveDailyLimit means that one deposit of a pool exceeds that whole limit, so waiting does not
-	// help. Other pools continue.
+	// AboveDailyLimit means that one deposit of a pool exceeds that whole limit, so waiting does
+	// not help. Other pools continue.
 	AboveDailyLimit Code = "above-daily-limit"
 	// OwnerNotAllowed means that a pool's withdrawal address is disputed, or not allowed by the
 	// leader's flags. Other pools continue.

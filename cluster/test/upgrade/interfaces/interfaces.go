@@ -57,6 +57,6 @@ func Removed(before, now []string) (gone []string) {
 // Complaint returns the error message for removed lines.
 func Complaint(file string, gone []string) string {
 	return fmt.Sprintf("removed or changed, and in cluster/test/upgrade/interfaces/%s:\n  %s\n"+
-		"Released interfaces stay: keep each of these working, or delete its line and give the upgrade step in the changelog.",
+		"Released interfaces stay: keep each working, or delete its line and add an upgrade step to the changelog.",
 		file, strings.Join(gone, "\n  "))
 }
