@@ -124,6 +124,9 @@ func incidents(seed uint64) [][]step {
 
 // rareHistories are those that random ones reach too rarely.
 var rareHistories = []string{
+	// A restore brings back a count of lost keys that the pod has used up, and another keeps it.
+	"ask-five lead mine lead export export backup exit-held ask-two backup restore-older restore-last " +
+		"confirm resume-deposits exit-held ask-two lead",
 	// A key that lacks its pool is paused by one restore, and resumed after another.
 	"ask-a lead mine backup total-loss lead confirm-stopped backup restore-any restore-last " +
 		"confirm resume ask-a lead",
