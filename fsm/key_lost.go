@@ -223,10 +223,8 @@ func (w keyTxn) countLosses(losses ...loss) {
 		if n == 0 || !w.follows(lostKeysAreNotBought) || w.view().othersPay(lost.pool) {
 			continue
 		}
+		// Free former keys are not counted as left, because the pod may have given them up.
 		kept := w.view().keysHeldInPool(p, lost.pool)
-		if kept == 0 {
-			kept = w.view().freeFormerKeys(p, lost.pool)
-		}
 		old := w.view().LostKeysOf(p, lost.pool)
 		l := &fsmpb.LostKeys{
 			Pod:     &fsmpb.Pod{Namespace: p.GetNamespace(), Name: p.GetName()},
@@ -269,10 +267,19 @@ func (w keyTxn) lowerRequestTo(r *fsmpb.Request, keys uint32) {
 // takeLostKeysAlong gives a pod that moves to another pool with its keys the count that it had. Its
 // manifest will ask the new pool for as many keys as the former one.
 func (w keyTxn) takeLostKeysAlong(p *fsmpb.Pod, from, pool uint32) {
-	l := w.view().LostKeysOf(p, from)
-	if l.GetCount() > w.view().LostKeysOf(p, pool).GetCount() && !w.view().othersPay(pool) {
-		l = proto.CloneOf(l)
+	was := w.view().LostKeysOf(p, from)
+	if was == nil || w.view().othersPay(pool) {
+		return
+	}
+	// Keys that an earlier command has moved to the same pool are not lost there.
+	stillLost := slices.DeleteFunc(slices.Clone(was.GetPubkeys()), func(pubkey []byte) bool {
+		k := w.key(pubkey)
+		return k != nil && PoolID(k) == pool && k.GetRetiredReason() == ""
+	})
+	arrived := min(was.GetCount(), count32(was.GetPubkeys())-count32(stillLost))
+	if l := withFewerLosses(was, arrived, stillLost); l.GetCount() > w.view().LostKeysOf(p, pool).GetCount() {
 		l.Pool = pool
+		l.Left = was.GetLeft()
 		l.Fence = w.nextFence()
 		mustInsert(w.txn, tableLostKeys, l)
 	}

@@ -261,15 +261,28 @@ func TestStoppedPodsGetTheirOwnKeysBack(t *testing.T) {
 	require.Equal(t, keys[2:], askAsB("b2", 2).Allocation.GetKeys())
 
 	r.retire(RetiredExited, keys[0])
-	askAsB("b2", 3)
-	require.Equal(t, 1, total(r.askAs("3", "x", 1)), "lowering subtracts once, even if another pod has the key")
+	require.Equal(t, 1, total(r.askAs("3", "x", 1)), "lowering subtracts once")
+}
+
+func TestKeysThatAPodGaveUpDoNotHideItsLoss(t *testing.T) {
+	t.Parallel()
+	r, keys := holdingFour(t)
+	r.releaseA()
+	r.retire(RetiredExited, r.askAs("2", "x", 1).Allocation.GetKeys()...)
+	r.ok(&fsmpb.AllocateToSigner{Pod: testPod("b", "b"), Keys: count32(keys) - 1, Pool: "x"})
+	require.NotNil(t, r.askAs("2", "x", 1).NoneLeft)
 }
 
 func TestStoppedPodTakesItsCountAlongWithItsKeys(t *testing.T) {
 	t.Parallel()
 	r, keys := holdingFour(t)
+	r.releaseA()
+	r.askAs("2", "x", 3) // The last key stays free in x.
 	r.retire(RetiredExited, keys[0])
 	r.releaseA()
-	r.ok(&fsmpb.MoveKeys{Pubkeys: keys[1:], Pool: "y"})
-	require.Equal(t, 3, total(r.askAs("2", "y", 4)))
+	for _, key := range keys[1:3] {
+		r.ok(&fsmpb.MoveKeys{Pubkeys: [][]byte{key}, Pool: "y"})
+	}
+	require.Equal(t, 2, total(r.askAs("3", "y", 3)))
+	require.Equal(t, 4, total(r.askAs("3", "y", 5)), "its moved keys are not lost")
 }

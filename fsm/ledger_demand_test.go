@@ -172,9 +172,7 @@ func checkLatestRequest(t rapid.TB, c *fsmpb.Allocate, answer Allocated, after *
 // checkLost checks the counts, and that a retirement has lowered the pending requests.
 func (l *ledger) checkLost(t rapid.TB, before, after *stateCopy) {
 	t.Helper()
-	ownBefore := map[string]int{}
 	for name, lost := range l.lost {
-		ownBefore[name] = l.ownKeys(name, before)
 		if r := after.requests[name]; r != nil && lost.justLost > 0 {
 			require.Equal(t, l.stillWanted(name, before), r.GetKeys(), "a lost key is replaced")
 		}
@@ -182,9 +180,6 @@ func (l *ledger) checkLost(t rapid.TB, before, after *stateCopy) {
 	l.followKeys(before, after)
 	counts := map[string]int{}
 	for name, lost := range l.lost {
-		if lost.justLost > 0 && len(l.alive(before.allocations[name])) == 0 {
-			lost.ordered = max(lost.ordered, ownBefore[name]+lost.count)
-		}
 		lost.justLost = 0
 		lost.ordered = max(lost.ordered, len(after.allocations[name].GetKeys())+lost.count)
 		if lost.count > 0 {

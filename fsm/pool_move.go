@@ -118,7 +118,7 @@ func (w poolTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool, mayFollow func(*fsmpb
 		}
 	}
 	for _, l := range losses {
-		if w.allocation(l.pod) == nil && w.view().freeFormerKeys(l.pod, l.pool) == 0 {
+		if w.allocation(l.pod) == nil {
 			w.keys().takeLostKeysAlong(l.pod, l.pool, pool.GetId())
 		}
 	}
