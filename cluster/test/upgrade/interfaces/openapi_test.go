@@ -76,7 +76,7 @@ func TestBreaksOfTheHTTPAPIAreFound(t *testing.T) {
 		"query parameter":   {"name: podUid", "name: uid", "podUid"},
 		"field of answers":  {"leaseEndsInMs:", "leaseEnds:", "leaseEndsInMs"},
 		"value of answers":  {"enum: [held, resting]", "enum: [held]", "resting"},
-		"value of requests": {"enum: [admin, operator, viewer", "enum: [admin, operator", "viewer"},
+		"value of requests": {"auditor, viewer, user, pod]", "auditor, user, pod]", "viewer"},
 		"required field":    {"required: [name, role, sha256]", "required: [name, role, sha256, expires]", "expires"},
 	} {
 		t.Run(name, func(t *testing.T) {
