@@ -46,7 +46,8 @@ func isFreeAfterAPod(k *fsmpb.Key) bool { return k.GetFormerHolder() != "" && is
 // key k. If there is none, or if k is not free, it returns k.
 func (w keyTxn) preferFormerKey(r *fsmpb.Request, k *fsmpb.Key) *fsmpb.Key {
 	if isUnreservedFree(k) {
-		for former := range rows[*fsmpb.Key](w.txn, tableKeys, indexFreeAfterPod, lostKeysID(r.GetPod(), r.GetPool())...) {
+		id := lostKeysID(r.GetPod(), r.GetPool())
+		for former := range rows[*fsmpb.Key](w.txn, tableKeys, indexFreeAfterPod, id...) {
 			return former
 		}
 	}

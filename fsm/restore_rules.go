@@ -55,10 +55,10 @@ var restoreRules = map[string]restoreRule{
 		// rewindKey, carryBlocks, carryErasures, keepOffered, keepMoves
 		fromBackup: "pubkey ordinal index imported " +
 			"returned proven_second validator_status validator_index effective_balance_gwei",
-		merged:   "state retired_reason retired_detail paused origin adopted sealed",
+		merged: "state retired_reason retired_detail paused origin adopted sealed",
 		madeSafe: "restored holder former_holder lowers_losses fence proof proof_fence proven_wall_ms " +
 			"free_at_ms deposit_check",
-		dropped:  "reserved_by",
+		dropped: "reserved_by",
 	}},
 	tableAllocations: {rows: madeSafe}, // rewindAllocation
 	tableRequests:    {rows: dropped},
