@@ -81,7 +81,7 @@ func awaitsOperator(k *fsmpb.Key) bool {
 	return IsQuarantinedWithoutPod(k) && !quarantineEnds(k) && !depositMissing
 }
 
-// isAwaitedImport is [awaitsOperator] for the keys that somebody has brought in or back. Adopted
+// isAwaitedImport is [awaitsOperator] for the keys that were imported or have returned. Adopted
 // keys are left out, because they often belong to another team that shares the mnemonic.
 func isAwaitedImport(k *fsmpb.Key) bool {
 	return (k.GetImported() || k.GetReturned()) && awaitsOperator(k)

@@ -13,7 +13,7 @@ import (
 
 // limitRefusalRetention is how long an exit that the daily limit refused is remembered after its
 // last request. An ejector asks again every few minutes, so its refusals last until they are
-// solved, and a mistake that nobody repeats does not keep a critical alert firing for a day.
+// solved, and a single mistake does not keep a critical alert firing for a day.
 const limitRefusalRetention = time.Hour
 
 // limitRefusal says when a limit refused the exit of one validator.
