@@ -272,18 +272,27 @@ func (w keyTxn) takeLostKeysAlong(p *fsmpb.Pod, from, pool uint32) {
 	if was == nil || w.view().othersPay(pool) {
 		return
 	}
-	// Keys that an earlier command has moved to the same pool are not lost there.
+	// Keys that an earlier command has moved to the same pool are not lost there, as long as the pod
+	// can still have them.
 	stillLost := slices.DeleteFunc(slices.Clone(was.GetPubkeys()), func(pubkey []byte) bool {
 		k := w.key(pubkey)
-		return k != nil && PoolID(k) == pool && k.GetRetiredReason() == ""
+		return k != nil && PoolID(k) == pool && needsNoOperator(k) && k.GetFormerHolder() == p.FullName()
 	})
 	arrived := min(was.GetCount(), count32(was.GetPubkeys())-count32(stillLost))
-	if l := withFewerLosses(was, arrived, stillLost); l.GetCount() > w.view().LostKeysOf(p, pool).GetCount() {
-		l.Pool = pool
-		l.Left = was.GetLeft()
-		l.Fence = w.nextFence()
-		mustInsert(w.txn, tableLostKeys, l)
+	l := withFewerLosses(was, arrived, stillLost)
+	if l.GetCount() == 0 {
+		return
 	}
+	l.Pool = pool
+	l.Left = was.GetLeft()
+	l.Fence = w.nextFence()
+	// Either of two counts can be the outdated one, so the pod gets what both allow.
+	if other := w.view().LostKeysOf(p, pool); other.GetCount() > 0 {
+		l.Count = max(l.GetCount(), other.GetCount())
+		l.Left = min(l.GetLeft(), other.GetLeft())
+		l.Pubkeys = unionOfKeys(l.GetPubkeys(), other.GetPubkeys())
+	}
+	mustInsert(w.txn, tableLostKeys, l)
 }
 
 // trackLosses runs before every write of a key. It notes the key's former holder, and lowers the

@@ -286,3 +286,52 @@ func TestStoppedPodTakesItsCountAlongWithItsKeys(t *testing.T) {
 	require.Equal(t, 2, total(r.askAs("3", "y", 3)))
 	require.Equal(t, 4, total(r.askAs("3", "y", 5)), "its moved keys are not lost")
 }
+
+// takeAsB lets the pod "b" take one key of the pool y.
+func (r *replica) takeAsB() {
+	r.t.Helper()
+	r.ok(&fsmpb.AllocateToSigner{Pod: testPod("b", "b"), Keys: 1, Pool: "y"})
+}
+
+func TestKeyThatMovedAheadStaysLostIfThePodCannotHaveIt(t *testing.T) {
+	t.Parallel()
+	for name, moveAhead := range map[string]func(*replica, []byte){
+		"another pod took it": func(r *replica, key []byte) {
+			r.ok(&fsmpb.MoveKeys{Pubkeys: [][]byte{key}, Pool: "y"})
+			r.takeAsB()
+		},
+		"another pod took it after the release": func(r *replica, key []byte) {
+			r.releaseA()
+			r.ok(&fsmpb.MoveKeys{Pubkeys: [][]byte{key}, Pool: "y"})
+			r.takeAsB()
+		},
+		"its import is not confirmed": func(r *replica, key []byte) {
+			r.ok(&fsmpb.ExportKeys{Pubkeys: [][]byte{key}, ExportId: "e", Force: true})
+			r.importInto("y", key)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r, keys := holdingFour(t)
+			moveAhead(r, keys[0])
+			r.ok(&fsmpb.MoveKeys{Pubkeys: keys[1:], Pool: "y"})
+			require.Len(t, r.askAs("2", "y", 4).Allocation.GetKeys(), 3)
+			require.Zero(t, r.View().Shortfall())
+		})
+	}
+}
+
+func TestCountOfAnEarlierMoveHidesNoLaterLoss(t *testing.T) {
+	t.Parallel()
+	r, keys := holdingFour(t)
+	r.retire(RetiredExited, keys[0])
+	r.releaseA()
+	r.ok(&fsmpb.MoveKeys{Pubkeys: keys[1:2], Pool: "y"})
+	r.takeAsB()
+	require.Equal(t, keys[2:], r.askAs("2", "x", 2).Allocation.GetKeys())
+
+	r.retire(RetiredExited, keys[2])
+	r.ok(&fsmpb.MoveKeys{Pubkeys: keys[3:], Pool: "y"})
+	require.Equal(t, 1, total(r.askAs("2", "y", 2)))
+	require.Zero(t, r.View().Shortfall())
+}
