@@ -22,7 +22,7 @@ import (
 )
 
 // backupFile returns a backup as a cluster creates it.
-func backupFile(t *testing.T) (file []byte, m *backup.Manifest) {
+func backupFile(t *testing.T, changes ...func(*backup.Manifest)) (file []byte, m *backup.Manifest) {
 	t.Helper()
 	m = &backup.Manifest{
 		FileID:         backup.NewFileID(),
@@ -36,6 +36,9 @@ func backupFile(t *testing.T) (file []byte, m *backup.Manifest) {
 		FeatureLevel:   1,
 		Keyring:        []byte("keyring"),
 		Counts:         backup.Counts{Keys: 9, Held: 4},
+	}
+	for _, change := range changes {
+		change(m)
 	}
 	key, err := backup.NewKey(bytes.Repeat([]byte{1}, 32), m.ClusterID, m.FileID)
 	require.NoError(t, err)
@@ -86,7 +89,8 @@ func TestBackupIsWrittenToAFile(t *testing.T) {
 	cluster, _ := servesBackup(t, file, m.Name(), 0)
 	dir := t.TempDir()
 	out := filepath.Join(dir, "it.ksbackup")
-	require.NoError(t, os.WriteFile(out, []byte("an older one"), 0o600))
+	older, _ := backupFile(t, func(m *backup.Manifest) { m.Index-- })
+	require.NoError(t, os.WriteFile(out, older, 0o600))
 	got := at(cluster).run(t, "backup", "--output", out)
 	require.Zero(t, got.code, got.err)
 	require.Contains(t, got.out, out+": 0.6 MB, cluster c1 at index 42, 2026-11-22T12:00:00Z: 9 keys (4 held)")

@@ -36,6 +36,10 @@ comes from the leader. With --stale it comes from any member, even if there is n
 and recent changes may be missing. The download is checked before it is renamed to the
 output file.
 
+An existing output file is replaced only if it is empty, or an earlier backup that the same
+cluster made since its last restore. Any other file is renamed to FILE.kept-TIME, with a
+warning.
+
 Its secrets are encrypted. Restoring them needs a key-encryption key of the cluster
 (--seal of the servers), which the backup does not contain: keep both, in different
 places. Names, counts and public keys are readable in the file.
@@ -49,8 +53,7 @@ places. Names, counts and public keys are readable in the file.
 	}
 	f.AddTo(cmd, 0)
 	cmd.Flags().StringVarP(&f.out, "output", "o", "",
-		"output file, replaced if it exists; -: standard output (default: a file in the current folder, named "+
-			"after the cluster and the time)")
+		"output file; -: standard output (default: a file in the current folder, named after the cluster and the time)")
 	cmd.Flags().BoolVar(&f.stale, "stale", false, "download from any member, which may lack recent changes")
 	kit.RenameToOut(cmd, "output")
 	kit.AllowStdout(cmd, "-")
@@ -74,6 +77,9 @@ func (f *backupFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c
 		}
 		return f.toPipe(ctx, cmd.OutOrStdout(), m, c)
 	}
+	if err := checkBackupDestination(f.out, cmd.OutOrStdout()); err != nil {
+		return err
+	}
 	p := &partialFile{out: f.out}
 	defer p.abandon()
 	err := c.Backup(ctx, f.stale, func(name string) (io.Writer, error) {
@@ -85,7 +91,7 @@ func (f *backupFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c
 	if err != nil {
 		return err
 	}
-	manifest, err := p.finish()
+	manifest, err := p.finish(func(text string) { kit.Warn(cmd, text) })
 	if err != nil {
 		return err
 	}
@@ -150,8 +156,8 @@ func (p *partialFile) begin(name string) (err error) {
 	return err
 }
 
-// finish verifies the file and renames it.
-func (p *partialFile) finish() (m backup.Manifest, err error) {
+// finish verifies the file and renames it. It calls warn if it moves another file out of the way.
+func (p *partialFile) finish(warn func(string)) (m backup.Manifest, err error) {
 	if err := p.file.Sync(); err != nil {
 		return m, fmt.Errorf("write backup: %w", err)
 	}
@@ -165,6 +171,9 @@ func (p *partialFile) finish() (m backup.Manifest, err error) {
 	p.size, err = p.file.Seek(0, io.SeekCurrent)
 	if err != nil {
 		return m, fmt.Errorf("read back: %w", err)
+	}
+	if err := keepOtherFile(p.out, &m, warn); err != nil {
+		return m, fmt.Errorf("the backup was not saved, because %s must be kept: %w: give another --out", p.out, err)
 	}
 	if err := atomicfile.Replace(p.file, p.out); err != nil {
 		return m, fmt.Errorf("write backup: %w", err)
