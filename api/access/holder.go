@@ -69,6 +69,9 @@ type Holder struct {
 // the caller is denied.
 func (h *Holders) Authenticate(r *http.Request) (Holder, error) {
 	remote := remoteHost(r)
+	if err := h.gate.checkOrigin(r, remote); err != nil {
+		return Holder{}, err
+	}
 	user, _, basic := r.BasicAuth()
 	caller, err := h.gate.authenticateHolder(r, holderRule)
 	if err != nil {

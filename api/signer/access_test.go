@@ -135,6 +135,19 @@ func TestPodTokenSignsOnlyForItsPod(t *testing.T) {
 	}
 }
 
+// A browser adds a client certificate or a saved password to the requests of any page.
+func TestWebPageGetsNoSignature(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	saved := as("1", h.tokens[access.RoleOperator])
+	fromPage := func(r *http.Request) { r.Header.Set("Origin", "https://page.example") }
+	refused := h.do(http.MethodPost, signPath, syncMessage, saved, fromPage)
+	require.Equal(t, http.StatusUnauthorized, refused.Code)
+	require.Contains(t, refused.Body.String(), "web page")
+	require.Nil(t, h.signer.pod)
+	require.Equal(t, http.StatusOK, h.do(http.MethodPost, signPath, syncMessage, saved).Code)
+}
+
 func TestCookiesAndInvalidUserNamesGetNoSignature(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)

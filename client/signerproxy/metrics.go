@@ -39,7 +39,7 @@ func newMetrics(isReady func() bool, clusterCount func() int) *metrics {
 	}
 	// Create every counter at 0, because Prometheus sees no increase in a counter that first
 	// appears with the value 1.
-	for _, result := range []string{resultSigned, resultLostRace, resultUnanswered, "400", "404", "412", "500"} {
+	for _, result := range []string{resultSigned, resultLostRace, resultUnanswered, "400", "403", "404", "412", "500"} {
 		m.requests.WithLabelValues(result)
 	}
 	ready := prometheus.NewGaugeFunc(prometheus.GaugeOpts{

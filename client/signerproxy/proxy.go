@@ -156,8 +156,20 @@ func open(cfg Config) (*Proxy, error) {
 	return p, nil
 }
 
-// ServeHTTP implements [http.Handler].
-func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) { p.mux.ServeHTTP(w, r) }
+var errFromBrowser = errors.New(
+	"the request has an Origin header, so it may come from a web page: a validator client must send none")
+
+// ServeHTTP implements [http.Handler]. It refuses requests from web pages, which can reach loopback
+// addresses through a browser. Browsers add an Origin header to every POST request. Its value does
+// not matter: a page whose host name resolves to the proxy's address has the proxy's own origin.
+func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if _, fromBrowser := r.Header["Origin"]; fromBrowser {
+		p.metrics.count(r, time.Now(), "403")
+		p.fail(w, r, http.StatusForbidden, errFromBrowser)
+		return
+	}
+	p.mux.ServeHTTP(w, r)
+}
 
 // Serve handles requests until the context ends, and then closes the listener. A pod of a shared
 // pool keeps signing until it has left the pool, which can take up to four epochs.

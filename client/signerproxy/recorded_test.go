@@ -19,6 +19,7 @@ import (
 // validator client.
 type exchange struct {
 	Method, URL string
+	Headers     map[string]string
 	Request     json.RawMessage
 	Status      int
 	Answer      string

@@ -71,8 +71,9 @@ After a stop signal, the proxy of a shared pool keeps signing until other pods
 serve its keys, for at most four epochs. Stop the validator client only after
 the proxy has exited. A second signal ends the proxy at once.
 
-Anyone who can reach --listen can sign with the pod's keys. It must therefore be
-a loopback address, unless you give --listen-any-address.`,
+Any program that can reach --listen can sign with the pod's keys. It must
+therefore be a loopback address, unless you give --listen-any-address. Requests
+with an Origin header are refused, so that a web page cannot sign.`,
 		Example: `  keysteward signer-proxy --signer https://n1:9000,https://n2:9000,https://n3:9000 \
     --token-file /var/run/secrets/keysteward/token --ca-file ca.crt
   keysteward signer-proxy --signer https://n1:9000,https://n2:9000,https://n3:9000 \
