@@ -20,6 +20,12 @@ func (s *Service) confirmRestore(c *httpserver.Call, body wire.RestoreWord) (htt
 	if body.Number < 1 {
 		return httpserver.Answer{}, problem.BadField("number", "expected the restore number from /v1/restore")
 	}
+	if body.KeepFeeRecipients && body.RevertFeeRecipients {
+		return httpserver.Answer{}, problem.BadField("revertFeeRecipients", "cannot be combined with keepFeeRecipients")
+	}
+	if err := CheckFeeRecipients(c.Node().View(), body); err != nil {
+		return httpserver.Answer{}, err
+	}
 	confirmation := &fsmpb.ConfirmRestore{
 		Number:            uint64(body.Number),
 		NoDeposits:        body.NoDeposits,
@@ -43,6 +49,9 @@ func (s *Service) confirmRestore(c *httpserver.Call, body wire.RestoreWord) (htt
 		}
 	}
 	detail := "validators run only in the pods that hold keys"
+	if body.RevertFeeRecipients {
+		detail += "; the backup's fee recipients apply"
+	}
 	if body.WithoutChainCheck {
 		detail += "; not checked on the chain"
 	} else if check := s.cfg.CheckRestored; check != nil && c.Node().View().RestoreOpen() {

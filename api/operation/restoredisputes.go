@@ -9,6 +9,9 @@ import (
 	"github.com/ethereum/go-ethereum/common"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/restoreadvice"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -109,6 +112,27 @@ func actionForBackup(c *fsmpb.LogicalCloud) string {
 func cloudName(c *fsmpb.LogicalCloud) string { return c.GetProject() + "/" + c.GetMetadata().GetName() }
 
 func orNone(value string) string { return cmp.Or(value, "(none)") }
+
+// CheckFeeRecipients refuses a confirmation that leaves a disputed fee recipient undecided. The
+// state machine need not repeat the check: only another restore can add a dispute, and that
+// outdates the confirmation's number.
+func CheckFeeRecipients(view *fsm.View, confirmation wire.RestoreWord) error {
+	isLast := httpserver.Int(view.Meta().GetRestore().GetNumber()) == confirmation.Number
+	decided := confirmation.KeepFeeRecipients || confirmation.RevertFeeRecipients
+	if !view.RestoreOpen() || !isLast || decided {
+		return nil
+	}
+	var disputed []string
+	for p := range view.Pools() {
+		if fsm.FeeRecipientReverted(p) {
+			disputed = append(disputed, p.GetName())
+		}
+	}
+	if len(disputed) == 0 {
+		return nil
+	}
+	return problem.New(problem.WrongState, "%s", restoreadvice.Undecided(disputed, confirmation))
+}
 
 // addFeeRecipients adds what the operator needs to know about fee recipients before confirming the
 // restore. After the confirmation, pools sign with these fee recipients.

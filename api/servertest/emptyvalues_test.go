@@ -84,7 +84,7 @@ var mayBeEmpty = map[string]string{
 	"PoolSharing":     "groups keys",
 	"PoolSpec":        "builderBoostFactor builders compounding gasLimit graffiti minBidGwei withdrawalAddress",
 	"Registration":    "complete deposits from",
-	"RestoreWord":     "holdDeposits keepFeeRecipients noDeposits withoutChainCheck",
+	"RestoreWord":     "holdDeposits keepFeeRecipients noDeposits revertFeeRecipients withoutChainCheck",
 	"ResumeRequest":   "confirmStopped",
 	"Retirement":      "force",
 	"RsyncConnection": "etcdPassword etcdTls etcdUser tls",

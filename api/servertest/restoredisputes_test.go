@@ -77,6 +77,64 @@ func TestRestoreNamesItsDisputes(t *testing.T) {
 	require.Equal(t, disputes[1:], read[wire.Restore](t, h.get("/v1/restore")).Disputes)
 }
 
+func TestRestoreIsNotConfirmedWhileAFeeRecipientIsDisputed(t *testing.T) {
+	t.Parallel()
+	former := common.Address{1}
+	present := common.Address{2}
+	for name, c := range map[string]struct {
+		field   string
+		applied bool
+		want    common.Address
+	}{
+		"keep":   {field: `,"keepFeeRecipients":true`, want: present},
+		"revert": {field: `,"revertFeeRecipients":true`, want: former},
+		"apply":  {applied: true, want: common.Address{3}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			h, v, _ := restorable(t)
+			h.node.RaiseFeatureLevel()
+			pools := []string{"acme", "beta"}
+			put := func(recipient common.Address, names ...string) {
+				for _, name := range names {
+					h.propose(fsmpb.NewCommand(&fsmpb.PutPool{Name: name, Settings: &fsmpb.PoolSettings{
+						WithdrawalAddress: poolAddress[:], AmountGwei: 32e9, FeeRecipient: recipient.Bytes(),
+					}}))
+				}
+			}
+			confirm := func(fields string, status int) string {
+				answer := h.do(access.RoleAdmin, http.MethodPost, "/v1/restore/confirm",
+					`{"number":1,"validatorsStopped":true,"noDeposits":true`+fields+"}")
+				require.Equal(t, status, answer.Code, answer.Body.String())
+				return answer.Body.String()
+			}
+			put(former, pools...)
+			_, file := h.verifiedBackup(v, "/v1/snapshot")
+			put(present, pools...)
+			require.Equal(t, http.StatusOK, h.restore(file, "?forceOlder=true").Code)
+			h.node.Must(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: "node-a"}))
+
+			page := h.do(access.RoleAdmin, http.MethodGet, "/actions/restore", "", header("Accept", browser))
+			for _, refusal := range []string{confirm("", http.StatusConflict), page.Body.String()} {
+				require.Regexp(t, "pool acme, beta .* --keep-fee-recipients.* --revert-fee-recipients", refusal)
+			}
+			confirm(`,"keepFeeRecipients":true,"revertFeeRecipients":true`, http.StatusBadRequest)
+			require.True(t, h.node.View().RestoreOpen())
+			require.False(t, h.node.View().MayReplace(), "a refused confirmation changes nothing")
+			if c.applied {
+				put(c.want, "acme")
+				require.Contains(t, confirm("", http.StatusConflict), "pool beta ")
+				put(c.want, "beta")
+			}
+			confirm(c.field, http.StatusNoContent)
+			confirm("", http.StatusNoContent)
+			for _, name := range pools {
+				require.Equal(t, c.want.Bytes(), h.node.View().Pool(name).GetSettings().GetFeeRecipient())
+			}
+		})
+	}
+}
+
 func TestRestorePreviewNamesSubmittedExits(t *testing.T) {
 	t.Parallel()
 	h, v, _ := restorable(t)
@@ -116,4 +174,6 @@ func TestRestoreAdvisesNoFeeRecipientOfUnknownAge(t *testing.T) {
 	status := read[wire.Restore](t, h.get("/v1/restore"))
 	require.False(t, status.FeeRecipientsDiffer)
 	require.Equal(t, []string{"acme"}, status.UnorderedFeeRecipients)
+	h.admin(http.MethodPost, "/v1/restore/confirm", `{"number":2,"validatorsStopped":true,"noDeposits":true}`,
+		http.StatusConflict)
 }

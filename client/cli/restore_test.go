@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -206,6 +207,51 @@ func TestRestoreConfirmWaitsUnlessKeysSignElsewhere(t *testing.T) {
 			require.Equal(t, c.code, got.code, got.err)
 			require.Contains(t, got.err, c.missing.Detail)
 			require.Equal(t, c.confirmed, confirmed)
+		})
+	}
+}
+
+func TestRestoreConfirmAsksForAChoiceOfFeeRecipients(t *testing.T) {
+	t.Parallel()
+	for name, status := range map[string]wire.Restore{
+		"changed later": {FeeRecipientsDiffer: true},
+		"unknown order": {UnorderedFeeRecipients: []string{"acme"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			status.Number = 1
+			status.Open = true
+			status.Disputes = []wire.RestoreChange{
+				{Kind: wire.RestoredPool, Name: "acme", Details: []string{"feeRecipient: 0x1 in the backup"}},
+				{Kind: wire.RestoredPool, Name: "beta", Details: []string{"namespaces: [] in the backup"}},
+			}
+			cluster := clienttest.Start(t, 1)
+			var sent []wire.RestoreWord
+			cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
+				var confirmation wire.RestoreWord
+				if json.NewDecoder(r.Body).Decode(&confirmation) != nil {
+					writeAnswer(w, status)
+					return true
+				}
+				sent = append(sent, confirmation)
+				w.WriteHeader(http.StatusNoContent)
+				return true
+			}
+			sh := at(cluster)
+			got := sh.run(t, "restore", "confirm", "--validators-stopped", "--wait", "--hold-deposits")
+			require.Equal(t, ExitFailure, got.code)
+			require.Contains(t, got.err, "fee recipient of pool acme is disputed")
+			require.Equal(t, ExitUsage, sh.run(t, "restore", "confirm", "--validators-stopped",
+				"--keep-fee-recipients", "--revert-fee-recipients").code)
+			require.Empty(t, sent)
+
+			for _, advice := range regexp.MustCompile(`"keysteward ([^"]+)"`).FindAllStringSubmatch(got.err, -1) {
+				sh.prints(t, advice[1])
+			}
+			require.Equal(t, []wire.RestoreWord{
+				{Number: 1, ValidatorsStopped: true, HoldDeposits: true, KeepFeeRecipients: true},
+				{Number: 1, ValidatorsStopped: true, HoldDeposits: true, RevertFeeRecipients: true},
+			}, sent)
 		})
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"strconv"
 
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/operation"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/fsm"
 )
 
 func transferDialog(r Request) (*Dialog, error) {
@@ -51,12 +51,8 @@ func restoreDialog(r Request) (*Dialog, error) {
 	if confirmation.HoldDeposits {
 		payments = "It makes no new deposits or stake changes until you also resume deposits."
 	}
-	for pool := range r.View.Pools() {
-		if fsm.FeeRecipientReverted(pool) {
-			return nil, problem.New(problem.WrongState,
-				"the fee recipient of pool %s differs between the backup and the state before the restore: "+
-					"choose one with the commands that keysteward restore status prints", pool.GetName())
-		}
+	if err := operation.CheckFeeRecipients(r.View, confirmation); err != nil {
+		return nil, err
 	}
 	resumed := "it assigns keys, signs duties and changes logical clouds again. "
 	if r.Unused.Clouds {

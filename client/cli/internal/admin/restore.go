@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/keysteward/keysteward/api/restoreadvice"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
@@ -28,7 +30,8 @@ type restoreConfirmFlags struct {
 	kit.Connection
 
 	validatorsStopped, noDeposits, withoutChainCheck bool
-	wait, holdDeposits, keepFeeRecipients            bool
+	wait, holdDeposits                               bool
+	keepFeeRecipients, revertFeeRecipients           bool
 	number                                           int64
 }
 
@@ -45,9 +48,9 @@ key that the backup lists as free. Until you confirm, no key is allocated, no
 deposit is signed, and no logical cloud changes.
 
 WARNING: a key that signs in two places is slashed. The backup can also bring
-back deposit orders that you have since canceled or corrected, and fee
-recipients that you have replaced. Never run this command in a rehearsal, even
-if it would fail.
+back deposit orders that you have since canceled or corrected and, in a new
+cluster, fee recipients that you have replaced. Never run this command in a
+rehearsal, even if it would fail.
 
 Steps:
  1. If this cluster replaces a lost one, stop the lost cluster permanently. A
@@ -58,9 +61,8 @@ Steps:
  3. Run this command with --validators-stopped, which confirms steps 1 and 2.
     Add --wait to wait for the cluster's own checks, and --hold-deposits to hold
     new deposits and stake changes until you run keysteward deposits resume. If
-    you changed a pool's fee recipient after the backup, add
-    --keep-fee-recipients. Without it, the pool returns to the backup's address,
-    which is what you want after an attack.
+    a pool's fee recipient is disputed, the command is refused until you apply
+    the pool, or add --keep-fee-recipients or --revert-fee-recipients.
  4. Follow keysteward restore status. The remote signer works again now;
     keystores and exports are unavailable until the servers' --rest-after-proof
     has passed.
@@ -91,6 +93,9 @@ If the command fails or keeps waiting, see "Restore a backup" in the runbook.
 		"hold new deposits and stake changes until you run keysteward deposits resume (recommended)")
 	cmd.Flags().BoolVar(&f.keepFeeRecipients, "keep-fee-recipients", false,
 		"give pools the fee recipients that they had before the restore, instead of the backup's")
+	cmd.Flags().BoolVar(&f.revertFeeRecipients, "revert-fee-recipients", false,
+		"give pools the backup's fee recipients, for example to undo an attack")
+	kit.WithoutVariable(cmd, "revert-fee-recipients")
 	cmd.Flags().BoolVar(&f.noDeposits, "no-deposits-made", false,
 		"confirm that no deposit was ever made for this cluster's seed; for clusters without an execution client")
 	cmd.Flags().BoolVar(&f.withoutChainCheck, "without-chain-check", false,
@@ -119,30 +124,27 @@ func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 		return fmt.Errorf("no such restore to confirm: the last restore has the number %d", before.Number)
 	case !before.Open:
 		result = fmt.Sprintf("restore %d was already confirmed by %s", before.Number, before.ConfirmedBy)
-		if f.keepFeeRecipients {
-			kit.Warn(cmd, "--keep-fee-recipients has no effect, because the restore is already confirmed: see "+
-				"keysteward restore status")
+		if f.keepFeeRecipients || f.revertFeeRecipients {
+			kit.Warn(
+				cmd,
+				"the choice of fee recipients has no effect, because the restore is already confirmed: see keysteward restore status",
+			)
 		}
 		if f.holdDeposits && !held {
 			return fmt.Errorf("%s, and payments are not held: see keysteward deposits list", result)
 		}
 	default:
 		confirmation := wire.RestoreWord{
-			Number:            before.Number,
-			ValidatorsStopped: true,
-			NoDeposits:        f.noDeposits,
-			WithoutChainCheck: f.withoutChainCheck,
-			HoldDeposits:      f.holdDeposits,
-			KeepFeeRecipients: f.keepFeeRecipients,
+			Number:              before.Number,
+			ValidatorsStopped:   true,
+			NoDeposits:          f.noDeposits,
+			WithoutChainCheck:   f.withoutChainCheck,
+			HoldDeposits:        f.holdDeposits,
+			KeepFeeRecipients:   f.keepFeeRecipients,
+			RevertFeeRecipients: f.revertFeeRecipients,
 		}
-		if before.FeeRecipientsDiffer && !f.keepFeeRecipients {
-			kit.Warn(cmd,
-				"pools return to the backup's fee recipients, although these were changed after the backup: "+
-					"see keysteward restore status")
-		}
-		for _, pool := range before.UnorderedFeeRecipients {
-			kit.Warn(cmd,
-				"pool "+pool+" may sign for a fee recipient that you have replaced: see keysteward restore status")
+		if err := checkFeeRecipients(before, confirmation); err != nil {
+			return err
 		}
 		if err := f.confirm(ctx, cmd, a, c, confirmation); err != nil {
 			return err
@@ -153,12 +155,31 @@ func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 }
 
 func (f *restoreConfirmFlags) restoreToConfirm(ctx context.Context, c *client.Client) (wire.Restore, error) {
+	if f.keepFeeRecipients && f.revertFeeRecipients {
+		return wire.Restore{}, kit.Usagef("--keep-fee-recipients and --revert-fee-recipients cannot be combined")
+	}
 	r, err := c.Restore(ctx)
 	if err == nil && !f.validatorsStopped && !r.Unused.Validators {
 		return r, kit.Usagef("--validators-stopped is required: it confirms that no pod uses a keystore " +
 			"of this cluster unless keysteward assignments lists it for that pod")
 	}
 	return r, err
+}
+
+// checkFeeRecipients refuses a confirmation that leaves a disputed fee recipient undecided. A
+// leader of an older version would accept it, and return to the backup's address.
+func checkFeeRecipients(r wire.Restore, confirmation wire.RestoreWord) error {
+	disputed := r.FeeRecipientsDiffer || len(r.UnorderedFeeRecipients) > 0
+	if !disputed || confirmation.KeepFeeRecipients || confirmation.RevertFeeRecipients {
+		return nil
+	}
+	var pools []string
+	for _, d := range r.Disputes {
+		if slices.ContainsFunc(d.Details, func(line string) bool { return strings.HasPrefix(line, "feeRecipient:") }) {
+			pools = append(pools, d.Name)
+		}
+	}
+	return errors.New("the restore is not confirmed: " + restoreadvice.Undecided(pools, confirmation))
 }
 
 // restorePoll is how often "restore confirm --wait" checks whether the restore can be confirmed.

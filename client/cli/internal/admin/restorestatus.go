@@ -136,7 +136,7 @@ func confirmationStep(r wire.Restore) restoreStep {
 		"does not list for its pod. Pods of the remote signer and of shared pools keep running"
 	if r.FeeRecipientsDiffer {
 		confirm += " --keep-fee-recipients"
-		stop += ". Omit --keep-fee-recipients only if you want the backup's fee recipients, for example after an attack"
+		stop += ". For the backup's fee recipients, as after an attack, replace --keep-fee-recipients with --revert-fee-recipients"
 	}
 	return restoreStep{r.Open, confirm, stop}
 }

@@ -1,0 +1,35 @@
+// Package restoreadvice has the advice about a restore that the API and the command line both give.
+package restoreadvice
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+const maxNamedPools = 5
+
+// Undecided explains why a confirmation is refused while the pools' fee recipients are disputed.
+// The command for each choice repeats the options of the refused confirmation.
+func Undecided(pools []string, refused wire.RestoreWord) string {
+	names := strings.Join(pools[:min(len(pools), maxNamedPools)], ", ")
+	if more := len(pools) - maxNamedPools; more > 0 {
+		names += fmt.Sprintf(" and %d more", more)
+	}
+	command := "keysteward restore confirm --validators-stopped --wait"
+	if refused.HoldDeposits {
+		command += " --hold-deposits"
+	}
+	if refused.NoDeposits {
+		command += " --no-deposits-made"
+	}
+	if refused.WithoutChainCheck {
+		command += " --without-chain-check"
+	}
+	return fmt.Sprintf(
+		`the fee recipient of pool %s is disputed: compare the addresses in keysteward restore status. Then run "%s --keep-fee-recipients" for those from before the restore, or "%[2]s --revert-fee-recipients" for the backup's. To choose for one pool, apply its file first`,
+		names,
+		command,
+	)
+}
