@@ -1757,7 +1757,9 @@ paths:
         answered 503 `restore-unconfirmed`. An operator confirms that validators with this
         cluster's keys run only in the pods that `GET /v1/allocations` lists. Otherwise two
         validators can sign with one key and are slashed. While checks are missing, the
-        answer is 409 `restore-incomplete`; `GET /v1/restore` lists them. Repeating is safe.
+        answer is 409 `restore-incomplete`; `GET /v1/restore` lists them. While a pool's fee
+        recipient is disputed, the answer is 409 `wrong-state`, unless `keepFeeRecipients` or
+        `revertFeeRecipients` decides it. Repeating is safe.
         Roles: admin.
       requestBody:
         required: true
@@ -5091,6 +5093,9 @@ components:
         keepFeeRecipients:
           type: boolean
           description: Pools keep the fee recipients from before the restore, instead of the backup's. Needs feature level 9.
+        revertFeeRecipients:
+          type: boolean
+          description: Pools return to the backup's fee recipients. Cannot be combined with `keepFeeRecipients`.
     TokenExtension:
       type: object
       additionalProperties: false

@@ -4789,6 +4789,9 @@ type RestoreWord struct {
 	// Number Number of the restore.
 	Number int64 `json:"number"`
 
+	// RevertFeeRecipients Pools return to the backup's fee recipients. Cannot be combined with `keepFeeRecipients`.
+	RevertFeeRecipients bool `json:"revertFeeRecipients,omitempty,omitzero"`
+
 	// ValidatorsStopped Must be true: validators with this cluster's keys run only in the pods that
 	// `GET /v1/allocations` lists.
 	ValidatorsStopped bool `json:"validatorsStopped"`
