@@ -38,7 +38,7 @@ func (s *Sealer) Check(view *fsm.View) node.Check {
 	c := node.Check{Name: "key-encryption-keys", OK: len(failing) == 0}
 	c.Detail = fmt.Sprintf("%d of %d can decrypt the secrets", usable, len(s.identities))
 	if len(failing) > 0 {
-		c.Detail += "; unavailable: " + strings.Join(failing, "; ")
+		c.Detail += someUnavailable + strings.Join(failing, "; ")
 	}
 	if len(waiting) > 0 {
 		c.Detail += "; not added yet: " + strings.Join(waiting, ", ")
@@ -49,9 +49,21 @@ func (s *Sealer) Check(view *fsm.View) node.Check {
 	}
 	if usable == 0 && len(wraps) > 0 {
 		c.OK = false
-		c.Detail += "; this node would be sealed after a restart"
+		c.Detail += sealedAfterRestart
 	}
 	return c
+}
+
+const (
+	someUnavailable    = "; unavailable: "
+	sealedAfterRestart = "; this node would be sealed after a restart"
+)
+
+// IsOnlyRotating reports whether the detail of a failing [Sealer.Check] has no other problem than a
+// KMS plugin that uses two versions of its key. Members report only that text to each other.
+func IsOnlyRotating(detail string) bool {
+	hasOtherProblem := strings.Contains(detail, someUnavailable) || strings.HasSuffix(detail, sealedAfterRestart)
+	return !hasOtherProblem && strings.Contains(detail, errKMSVersions.Error())
 }
 
 // noteRotation remembers the result of the leader's maintenance for [Sealer.Check], and reports

@@ -7,6 +7,7 @@ import (
 	"github.com/keysteward/keysteward/api/overview/internal/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/seal"
 )
 
 var (
@@ -110,15 +111,7 @@ func readinessItem(m wire.MemberFigures, name, detail string) Item {
 			Action: "Make one of its key-encryption keys available.", Command: "keysteward seal verify",
 		}
 	case facts.KeysCheck:
-		return Item{
-			Kind:    MemberKEK,
-			Object:  m.ID,
-			Title:   m.Name + " cannot use a key-encryption key",
-			Grace:   memberGrace,
-			Text:    withReason("It works, but needs a usable key when it restarts", detail),
-			Action:  "Make the key available again. Until then, do not restart nodes or change keys.",
-			Command: "keysteward seal verify",
-		}
+		return keyEncryptionItem(m, detail)
 	case facts.AuthoritiesCheck:
 		return Item{
 			Kind:   CertificateAuthority,
@@ -170,6 +163,25 @@ func readinessItem(m wire.MemberFigures, name, detail string) Item {
 		Kind: MemberCheck, Object: m.ID, Title: m.Name + " fails the check " + name, Grace: memberGrace,
 		Text: withReason("Its /readyz reports", detail), Action: "Read the node's log.",
 	}
+}
+
+func keyEncryptionItem(m wire.MemberFigures, detail string) Item {
+	it := Item{
+		Kind:    MemberKEK,
+		Object:  m.ID,
+		Title:   m.Name + " cannot use a key-encryption key",
+		Grace:   memberGrace,
+		Text:    withReason("It works, but needs a usable key when it restarts", detail),
+		Action:  "Make the key available again. Until then, do not restart nodes or change keys.",
+		Command: "keysteward seal verify",
+	}
+	if seal.IsOnlyRotating(detail) {
+		it.Title = m.Name + " has a KMS plugin that uses two versions of its key"
+		it.Text = withReason("The key is available, but its rotation cannot finish", detail)
+		it.Action = "Keep both versions enabled in the KMS. If this lasts, check the plugin's configuration and log."
+		it.Command = "keysteward seal status"
+	}
+	return it
 }
 
 func learnedNetworkItem(m wire.MemberFigures, detail string) Item {
