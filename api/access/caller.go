@@ -190,16 +190,20 @@ func (c Caller) SeesProject(project string) bool {
 // SeesKey reports whether the caller may read information about a key. A caller that is limited to
 // pools never sees the keys of other pools. If it has access to a whole pool, it sees all keys of
 // that pool. Otherwise a limited caller sees a key if a pod that the caller sees holds the key, has
-// reserved it, or held it before the key's quarantine. It also sees retired keys, because a key's
-// last holder must be able to find out that the key was retired.
+// reserved it, or held it before the key's quarantine. It also sees a retired key whose last
+// holder was one of its pods.
 func (c Caller) SeesKey(k *fsmpb.Key) bool {
 	if len(c.Pools) > 0 {
 		if pool := c.state().PoolOf(k); c.HasPool(pool) || !c.InPool(pool) {
 			return c.InPool(pool)
 		}
 	}
-	if !c.Limited() || k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED {
+	if !c.Limited() {
 		return true
+	}
+	if k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED {
+		namespace, pod, wasHeld := strings.Cut(k.GetFormerHolder(), "/")
+		return wasHeld && c.allowsPodName(namespace, pod)
 	}
 	if h := k.GetHolder(); h != nil && c.Sees(h.GetNamespace(), h.GetName()) {
 		return true

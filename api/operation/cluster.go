@@ -60,7 +60,28 @@ func (s *Service) getCluster(c *httpserver.Call) (httpserver.Answer, error) {
 		}
 		w.Nodes = append(w.Nodes, n)
 	}
+	if c.Caller.Limited() {
+		hideDetails(&w)
+	}
 	return httpserver.OK(w), nil
+}
+
+// hideDetails removes the cluster's accounts, sums and raw errors. The members' addresses stay,
+// because clients need them to find the leader.
+func hideDetails(w *wire.Cluster) {
+	for i := range w.Nodes {
+		w.Nodes[i].Terms = ""
+		w.Nodes[i].DepositEvents = wire.DepositEvents{}
+	}
+	if r := w.Restore; r.Open {
+		w.Restore = wire.Restore{
+			Number: r.Number, Open: true, At: r.At, By: r.By, BackupMade: r.BackupMade, BackupIndex: r.BackupIndex,
+			Unused: r.Unused, Missing: r.Missing,
+		}
+		for i := range r.Missing {
+			w.Restore.Missing[i].Detail = "the cluster has not finished checking the chain"
+		}
+	}
 }
 
 // livez answers whenever the process runs, even without a leader.

@@ -94,7 +94,7 @@ func (s *Service) evaluator(c *access.Caller, view *fsm.View) *health.Evaluator 
 
 // Attention lists what needs the caller's attention.
 func (s *Service) Attention(c access.Caller) wire.Attention {
-	return checks.Attention(s.current(0).items.For(&c))
+	return checks.Attention(s.current(0).items.For(&c), &c)
 }
 
 // AttentionOf lists the items about the given objects that the caller sees. Unlike
@@ -107,7 +107,7 @@ func (s *Service) AttentionOf(c access.Caller, objects ...string) wire.Attention
 			items = append(items, it)
 		}
 	}
-	return checks.Attention(slices.Values(items))
+	return checks.Attention(slices.Values(items), &c)
 }
 
 // Summary returns the leader's ID and the number of attention items that the caller sees. It is

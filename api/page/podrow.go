@@ -128,7 +128,7 @@ func (v *viewRequest) describeHolding(row *podRow, p listedPod) {
 	// Their pod is probably still signing with them.
 	row.MayRelease = a != nil && a.GetProof() == nil && a.GetCode() != fsm.CodeRestored && v.May("release")
 	if p.request != nil {
-		w := validators.PendingOf(v.state, p.request)
+		w := validators.PendingOf(v.state, &v.call.Caller, p.request)
 		row.Waiting = fmt.Sprintf("Requests %s, %d ready: %s",
 			countWithNoun(w.Keys, "key", "keys"), w.Held+w.Ready, w.Reason.Detail)
 		row.MayWithdraw = v.May("withdraw")

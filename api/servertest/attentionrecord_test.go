@@ -87,8 +87,12 @@ var numbers = regexp.MustCompile(`\d+`)
 
 func (r *attentionRecord) observe(h *harness) {
 	var items strings.Builder
+	secrets := clusterSecrets(h)
 	for _, caller := range possibleCallers(h) {
 		for _, it := range read[wire.Attention](h.T, askAs(h, caller, "/v1/attention")).Items {
+			if strings.Contains(caller, "=") {
+				require.Empty(h, leakIn(it, secrets), "%s reads too much in %+v: give the item a Brief", caller, it)
+			}
 			fmt.Fprintln(&items, caller, it.Code, it.Object, numbers.ReplaceAllString(it.Title+it.Text+it.Action, ""))
 		}
 	}

@@ -79,12 +79,13 @@ func TestHealthHidesFreeKeysFromTheEmptyNamespace(t *testing.T) {
 	withFakeTime(t, func(h *harness) {
 		h.withChainClock(noSummary)
 		h.keepEpochs(h.cfg.Overview.Genesis, mainnetEpoch)
+		h.node.RaiseFeatureLevel()
 		a := h.remoteKeys("web", "u1", 1)
 		h.signed(a, 100*32)
 		pubkeys := h.node.View().Allocation("default", "web").GetKeys()
 		released := h.release("default", "web", a.Fence, "&podUid=u1&confirmStopped=true")
 		require.Equal(h, http.StatusNoContent, released.Code)
-		// Every caller may list a retired key, so only the grid's own check hides its epochs.
+		// The last holder may list a retired key, so only the grid's own check hides its epochs.
 		h.node.Must(fsmpb.NewCommand(&fsmpb.RetireKeys{
 			Pubkeys: pubkeys, Reason: "operator", Detail: "x", Force: true,
 		}))
@@ -102,7 +103,7 @@ func TestHealthHidesFreeKeysFromTheEmptyNamespace(t *testing.T) {
 			return lastCells(grid.Rows[0], 1)
 		}
 		require.Equal(h, "done:signed", presentCell())
-		require.Equal(h, "unknown", presentCell(""))
+		require.Equal(h, "unknown", presentCell("", "default"))
 	})
 }
 

@@ -3,6 +3,7 @@ package signer
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -122,8 +123,21 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, holder access.Hold
 		// Some clients send their password only after this challenge.
 		w.Header().Set("WWW-Authenticate", `Basic realm="keysteward", charset="UTF-8"`)
 	}
+	if holder.Caller().Limited() && errors.Is(err, beacon.ErrUnconfirmed) {
+		err = withoutHostsError{err}
+	}
 	answerFailure(w, status, f.Reason, err)
 }
+
+// withoutHostsError is a [beacon.ErrUnconfirmed] whose text does not name the beacon nodes.
+type withoutHostsError struct{ error }
+
+func (withoutHostsError) Error() string {
+	return fmt.Sprintf("%v: %v: the cluster's operator can see each beacon node's answer in keysteward status",
+		signer.ErrRefused, beacon.ErrUnconfirmed)
+}
+
+func (e withoutHostsError) Unwrap() error { return e.error }
 
 func attemptOf(r *http.Request, holder access.Holder) access.Attempt {
 	method, route, _ := strings.Cut(r.Pattern, " ")

@@ -3,6 +3,7 @@ package signer
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -24,6 +25,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/refusaltext"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -327,4 +329,25 @@ func TestKeysAndHealth(t *testing.T) {
 	down := h.do(http.MethodGet, "/healthcheck", "")
 	require.Equal(t, http.StatusServiceUnavailable, down.Code)
 	require.Contains(t, down.Body.String(), `"outcome":"DOWN"`)
+}
+
+func TestUnconfirmedVoteNamesNoBeaconNodeToLimitedCallers(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	h.signer.err = fmt.Errorf("%w: %w: teku.internal is silent", signer.ErrRefused, beacon.ErrUnopposed)
+	token, _ := access.NewToken()
+	hash := sha256.Sum256([]byte(token))
+	h.state.Must(fsmpb.NewCommand(&fsmpb.CreateToken{Token: &fsmpb.Token{
+		Name: "limited", Role: string(access.RoleOperator), Namespaces: []string{"ns"}, Sha256: hash[:],
+	}}))
+	const path = "/api/v1/eth2/sign/"
+	require.Contains(t, h.do(http.MethodPost, path+heldKey, syncMessage).Body.String(), "teku.internal")
+
+	w := h.do(http.MethodPost, path+heldKey, syncMessage, as("1", token))
+	require.Equal(t, http.StatusPreconditionFailed, w.Code)
+	require.NotContains(t, w.Body.String(), "teku.internal")
+	var failure wire.SignerFailure
+	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &failure))
+	require.True(t, failure.Unopposed, "the proxy must still ask another member")
+	require.ErrorContains(t, h.signer.failed[1].Err, "teku.internal")
 }

@@ -122,7 +122,7 @@ func (p *allocationPoll) answerWithoutKeys() (httpserver.Answer, error) {
 		}
 		p.view = p.call.Node().View()
 	}
-	status := pendingStatus(p.view, p.body)
+	status := pendingStatus(p.view, &p.call.Caller, p.body)
 	return httpserver.Pending(status, retryAfter(status)), nil
 }
 

@@ -38,7 +38,7 @@ func getAllocation(c *httpserver.Call) (httpserver.Answer, error) {
 		status.Allocation = allocationOf(view, a)
 	}
 	if r != nil {
-		status.Pending = PendingOf(view, r)
+		status.Pending = PendingOf(view, &c.Caller, r)
 	}
 	return httpserver.OK(status), nil
 }

@@ -2,10 +2,12 @@ package validators
 
 import (
 	"iter"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/depositwait"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
@@ -65,6 +67,9 @@ func (s *Service) getKey(c *httpserver.Call) (httpserver.Answer, error) {
 		return httpserver.Answer{}, err
 	}
 	k := visibleState{c}.key(pubkey)
+	if hidden := c.View.Key(pubkey); k == nil && mayLearnOfRetirement(c, hidden) {
+		return httpserver.OK(bareRetiredKey(hidden)), nil
+	}
 	if k == nil {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "key %s does not exist", httpserver.Hex(pubkey))
 	}
@@ -78,6 +83,29 @@ func (s *Service) getKey(c *httpserver.Call) (httpserver.Answer, error) {
 	s.showSigning(&w, c.View, k)
 	w.AssumedSource = s.assumedSourceOf(c.View, k)
 	return httpserver.OK(w), nil
+}
+
+// mayLearnOfRetirement reports whether the key is retired, and the caller's pods can have its
+// keystore from an earlier allocation. A pod must remove such a keystore to start, but the state
+// knows only the last holder, and none from before [fsm.DefaultsLevel].
+func mayLearnOfRetirement(c *httpserver.Call, k *fsmpb.Key) bool {
+	if k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED || !c.Caller.InPool(c.View.PoolOf(k)) {
+		return false
+	}
+	allows := func(namespace string) bool {
+		return fsm.PoolID(k) == 0 || fsm.AllowsNamespace(c.View.PoolByID(fsm.PoolID(k)), namespace)
+	}
+	return c.Caller.Pod != nil || slices.ContainsFunc(c.Caller.Namespaces, allows)
+}
+
+// bareRetiredKey says only that a key is retired. It has the reason if the chain shows it to all.
+func bareRetiredKey(k *fsmpb.Key) wire.Key {
+	w := wire.Key{Pubkey: httpserver.Hex(k.GetPubkey()), State: wire.KeyStateRetired}
+	switch reason := k.GetRetiredReason(); reason {
+	case fsm.RetiredExited, fsm.RetiredSlashed, fsm.RetiredWithdrawn:
+		w.RetiredReason = reason
+	}
+	return w
 }
 
 func (s *Service) listDeposits(c *httpserver.Call) (httpserver.Answer, error) {
@@ -101,7 +129,7 @@ func (s *Service) listDeposits(c *httpserver.Call) (httpserver.Answer, error) {
 	deposits, next := paginate(visibleState{c}.deposits(from), limit, (*fsmpb.Deposit).GetPubkey, matches, show)
 	answered := wire.DepositPage{
 		Deposits: deposits, Counts: visibleState{c}.depositCounts(), NextCursor: next,
-		Waiting: waitingOf(view.DepositStatus()),
+		Waiting: depositwait.ReasonIfConcerned(view, &c.Caller, depositwait.Waiters),
 	}
 	if s.cfg.Stakes != nil {
 		answered.Network = s.cfg.Stakes.Network.Name

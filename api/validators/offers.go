@@ -12,6 +12,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/depositwait"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
@@ -85,7 +86,7 @@ func (s *Service) offerKeys(c *httpserver.Call, body wire.OfferRequest) (httpser
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	if err := checkOffer(view, pool, body); err != nil {
+	if err := checkOffer(view, &c.Caller, pool, body); err != nil {
 		return httpserver.Answer{}, err
 	}
 	if err := checkUnpaidOffers(c.Caller, view, pool, body); err != nil {
@@ -119,7 +120,7 @@ func (s *Service) offerKeys(c *httpserver.Call, body wire.OfferRequest) (httpser
 	return uncachedAnswer(page), err
 }
 
-func checkOffer(view *fsm.View, pool *fsmpb.Pool, body wire.OfferRequest) error {
+func checkOffer(view *fsm.View, c *access.Caller, pool *fsmpb.Pool, body wire.OfferRequest) error {
 	switch {
 	case !batchID.MatchString(body.ID):
 		return problem.BadField("id", "expected 1 to 100 letters, digits, dots, hyphens and underscores")
@@ -129,7 +130,7 @@ func checkOffer(view *fsm.View, pool *fsmpb.Pool, body wire.OfferRequest) error 
 		return problem.BadField("from", "%d is not a position in a batch of %d keys", body.From, body.Count)
 	case pool.GetSettings().GetExternal() && !view.RestoreOpen() && !view.Meta().GetOffers().GetSearchDone():
 		return problem.New(problem.NotReady, "the leader is searching the chain for earlier deposits of this seed: %s",
-			cmp.Or(view.DepositStatus().GetDetail(), "try again in a few seconds"))
+			cmp.Or(depositwait.Reason(view, c).Detail, "try again in a few seconds"))
 	case body.AmountGwei != 0:
 		return checkAmount(body.AmountGwei, pool.GetSettings())
 	}

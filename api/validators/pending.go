@@ -6,7 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/depositwait"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -29,12 +31,12 @@ const (
 )
 
 // pendingStatus describes a pending request.
-func pendingStatus(view *fsm.View, body allocationBody) wire.PendingAllocation {
+func pendingStatus(view *fsm.View, c *access.Caller, body allocationBody) wire.PendingAllocation {
 	r := view.Request(body.Namespace, body.Pod)
 	if r.GetPod().GetUid() != body.PodUID {
 		return supersededStatus(view, body, r)
 	}
-	p := PendingOf(view, r)
+	p := PendingOf(view, c, r)
 	if (p.Depositing > 0 || p.Reason.Code == reasonGenerating) && hasUnconfirmedAdoptedKeys(view) {
 		p.Reason.Detail += "; warning: the cluster is paying for new keys, " +
 			"although adopted keys are waiting for keysteward keys confirm-stopped"
@@ -54,8 +56,8 @@ func hasUnconfirmedAdoptedKeys(view *fsm.View) bool {
 	return false
 }
 
-// PendingOf converts a stored request for keys to its form in the API.
-func PendingOf(view *fsm.View, r *fsmpb.Request) wire.PendingAllocation {
+// PendingOf converts a stored request for keys to the form in which the API shows it to the caller.
+func PendingOf(view *fsm.View, c *access.Caller, r *fsmpb.Request) wire.PendingAllocation {
 	pod := r.GetPod()
 	p := wire.PendingAllocation{
 		ClusterID: view.Meta().GetClusterId(),
@@ -78,7 +80,7 @@ func PendingOf(view *fsm.View, r *fsmpb.Request) wire.PendingAllocation {
 		}
 	}
 	p.Missing = max(0, p.Keys-p.Held-p.Ready-p.Depositing)
-	p.Reason = reasonFor(view, r, a, p, deposits)
+	p.Reason = reasonFor(view, c, r, a, p, deposits)
 	if p.Reason.Code != reasonQuarantine && view.AwaitsConfirmation(r) {
 		p.Reason.Detail += "; imported keys are also awaited, until " + untilConfirmed
 	}
@@ -135,6 +137,7 @@ func reasonCode(view *fsm.View, r *fsmpb.Request) string {
 
 func reasonFor(
 	view *fsm.View,
+	c *access.Caller,
 	r *fsmpb.Request,
 	a *fsmpb.Allocation,
 	p wire.PendingAllocation,
@@ -169,9 +172,7 @@ func reasonFor(
 			deposits[fsmpb.DepositState_DEPOSIT_STATE_SENT], deposits[fsmpb.DepositState_DEPOSIT_STATE_MINED],
 		)
 	default:
-		status := view.DepositStatus()
-		reason.Since = httpserver.Time(status.GetSinceWallMs())
-		reason.Detail = status.GetDetail()
+		reason = depositwait.Reason(view, c)
 	}
 	return reason
 }

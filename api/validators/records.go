@@ -199,11 +199,3 @@ func accountsOf(view *fsm.View) []wire.FundingAccount {
 	}
 	return all
 }
-
-// waitingOf returns why deposits wait, or the zero value if they do not.
-func waitingOf(s *fsmpb.DepositStatus) wire.Reason {
-	if s.GetCode() == "" {
-		return wire.Reason{}
-	}
-	return wire.Reason{Code: s.GetCode(), Detail: s.GetDetail(), Since: httpserver.Time(s.GetSinceWallMs())}
-}

@@ -30,7 +30,8 @@ type cause struct {
 type explainer func(*Item) explanation
 
 type explanation struct {
-	// sentence comes before the item's advice. command is for an item that has none.
+	// sentence comes before the item's advice, also for callers with limits. command is for an
+	// item that has none.
 	sentence, command string
 	// began is when the cause began. The cause explains no item that began earlier.
 	began time.Time
@@ -133,7 +134,8 @@ func applyCauses(f *causeFacts, possible []cause) {
 		}
 	}
 	for it, list := range sentences {
-		it.Action = strings.Join(list, " ") + " For any other cause: " + it.Action
+		it.explanation = strings.Join(list, " ") + " For any other cause: "
+		it.Action = it.explanation + it.Action
 	}
 	unfoldHiddenPools(f.list.items)
 }

@@ -67,7 +67,7 @@ func about(kind *Kind, name string) Item {
 func (s *scene) list(raised Item, c access.Caller) *wire.AttentionItem {
 	raised.Action = ownAdvice
 	s.result = s.runner.run(s.Facts, []*Check{finding(s.own...), finding(raised)})
-	for _, it := range Attention(s.result.For(&c)).Items {
+	for _, it := range Attention(s.result.For(&c), &c).Items {
 		if it.Code == raised.Kind.Code && it.Object == raised.Object {
 			return &it
 		}

@@ -1,10 +1,11 @@
 // Package checks finds the problems that need a person, which are called attention items.
 //
 // A [Check] is a function from facts to items, with the kinds of those items. Each file has one
-// subject, with its kinds, rules and texts. The mechanism is in six files:
+// subject, with its kinds, rules and texts. The mechanism is in seven files:
 //
 //   - table.go lists the checks.
 //   - check.go and item.go have the types that a check uses.
+//   - brief.go shortens an item for callers with limits.
 //   - runner.go runs the checks, and applies grace periods.
 //   - causes.go lets one fault explain others.
 //   - list.go has the result, by caller and by pool, pod and key.

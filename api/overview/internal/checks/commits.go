@@ -41,6 +41,7 @@ func commitItems(f *facts.Facts) (items []Item) {
 			Scope:   scope.Everyone(),
 			Command: clusterStatusCommand,
 			Text:    withReason(outageText(f), detail),
+			Brief:   briefly(outageText(f)+".", adviceTellOperator),
 			Action: "If another item names a member, repair that member. Otherwise check that large packets pass " +
 				"between the members (MTU), and that a majority of them can write to disk.",
 		}}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/depositwait"
 	"github.com/keysteward/keysteward/api/overview/internal/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/scope"
 	"github.com/keysteward/keysteward/api/wire"
@@ -44,7 +45,10 @@ var (
 	}
 )
 
-const depositsListCommand = "keysteward deposits list"
+const (
+	depositsListCommand = "keysteward deposits list"
+	adviceDepositsWait  = "Tell the cluster's operator. Deposits continue automatically once the cause is removed."
+)
 
 // depositAdvice is keyed by the reason why deposits are waiting. Its entries override the default
 // grace period and the suggested action in [waitingItem].
@@ -89,7 +93,9 @@ func depositItems(f *facts.Facts) (items []Item) {
 	case !seeded && f.View.Shortfall() > 0:
 		items = append(items, seedItem(f, "Pods wait for keys, which are derived from the seed."))
 	case !seeded && awaitsSetup(f.View, f.Network):
-		items = append(items, seedItem(f, "It has no validator keys, and cannot generate any."))
+		it := seedItem(f, "It has no validator keys, and cannot generate any.")
+		it.Scope = it.Scope.AlsoFor(everyPool(f.View)...)
+		items = append(items, it)
 	case code == "", code == waiting.SeedMissing, depositAdvice[code].intended && !podsWait:
 		// Nothing waits, or the wait needs no attention.
 	default:
@@ -98,15 +104,27 @@ func depositItems(f *facts.Facts) (items []Item) {
 	return items
 }
 
-// whoeverWaits is the cluster, and is also visible to the callers whose pods wait for keys.
+// whoeverWaits is the cluster, and is also visible to the callers whose pools or pods need a
+// deposit.
 func whoeverWaits(f *facts.Facts) scope.Scope {
-	var namespaces []scope.Scope
-	for _, n := range f.LargestNamespaces {
-		if n.WaitingPods > 0 {
-			namespaces = append(namespaces, scope.Namespace(n.Name))
+	var parts []scope.Scope
+	for _, w := range f.DepositWaiters {
+		if w.Namespace == "" {
+			parts = append(parts, scope.Pool(w.Pool))
+		} else {
+			parts = append(parts, scope.PodsInPool(w.Namespace, w.Pool))
 		}
 	}
-	return scope.Cluster().AlsoFor(namespaces...)
+	return scope.Cluster().AlsoFor(parts...)
+}
+
+// everyPool returns a scope for each pool, including the default pool.
+func everyPool(view *fsm.View) []scope.Scope {
+	pools := []scope.Scope{scope.Pool(fsm.DefaultPool)}
+	for pool := range view.Pools() {
+		pools = append(pools, scope.Pool(pool.GetName()))
+	}
+	return pools
 }
 
 // awaitsSetup reports whether a cluster is meant for validators, because it has a network or a
@@ -125,6 +143,7 @@ func seedItem(f *facts.Facts, text string) Item {
 		Action: "If this cluster replaces a lost one, restore a backup. " +
 			"Otherwise set the seed and keep its mnemonic, or import keys.",
 		Command: "keysteward init",
+		Brief:   briefly("It cannot generate keys.", "Ask the cluster's operator to set the seed."),
 	}
 }
 
@@ -136,6 +155,7 @@ func stopItem(f *facts.Facts, a *fsmpb.Account, stop *fsmpb.Stop) Item {
 		Since:   httpserver.Time(stop.GetSinceWallMs()),
 		Scope:   whoeverWaits(f),
 		Command: "keysteward deposits resume",
+		Brief:   briefly("No new keys are paid for until the cluster's operator resumes deposits.", adviceTellOperator),
 	}
 	kinds := fsm.StopKindsOf(stop.GetReason())
 	it.Text = withReason(stopAdvice[kinds[0]].text, stop.GetReason())
@@ -189,6 +209,7 @@ func waitingItem(f *facts.Facts, status *fsmpb.DepositStatus) Item {
 		Grace:   cmp.Or(depositAdvice[code].grace, 30*time.Second),
 		Action:  cmp.Or(depositAdvice[code].action, "Remove the cause. Deposits then continue automatically."),
 		Command: depositsListCommand,
+		Brief:   briefly(withReason("Reason "+string(code), depositwait.Summary(code)), adviceDepositsWait),
 	}
 	if code != waiting.InsufficientFunds {
 		return it
@@ -197,6 +218,7 @@ func waitingItem(f *facts.Facts, status *fsmpb.DepositStatus) Item {
 	it.Kind = FundsLow
 	it.Title = "Funding account is low"
 	it.Grace = 0
+	it.Brief = briefly("Deposits wait for money.", adviceDepositsWait)
 	it.Action = "Send ETH to the funding account. Deposits then continue automatically."
 	// Show the missing amount only if it is positive. It can be zero, because the stored balance
 	// can be older than the report that funds are insufficient.

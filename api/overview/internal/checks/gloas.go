@@ -6,10 +6,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/overview/internal/scope"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/node/format"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
 )
 
 var ForkUnprepared = &Kind{
@@ -21,9 +23,31 @@ var ForkUnprepared = &Kind{
 
 // forkCause is one reason why the fork would cost duties or fees.
 type forkCause struct {
-	// names has the affected beacon nodes, pods or pools.
+	// names has the affected beacon nodes, pods or pools, and scopes has the scope of each.
 	names           []string
+	scopes          []scope.Scope
 	problem, remedy string
+}
+
+func (c *forkCause) add(name string, s scope.Scope) {
+	c.names = append(c.names, name)
+	c.scopes = append(c.scopes, s)
+}
+
+// visibleTo returns the part of the cause that concerns the caller.
+func (c *forkCause) visibleTo(caller *access.Caller) forkCause {
+	part := forkCause{problem: c.problem, remedy: c.remedy}
+	for i, s := range c.scopes {
+		switch {
+		case !s.IsVisibleTo(caller):
+		case s.IsCluster():
+			part.add("one or more of the cluster's", s)
+			part.remedy = "Tell the cluster's operator about the beacon nodes."
+		default:
+			part.add(c.names[i], s)
+		}
+	}
+	return part
 }
 
 var gloasReadiness = Check{Kinds: []*Kind{ForkUnprepared}, Find: gloasItems}
@@ -37,19 +61,34 @@ func gloasItems(f *facts.Facts) []Item {
 	if len(causes) == 0 {
 		return nil
 	}
-	texts := []string{fmt.Sprintf("The fork applies from epoch %d, on %s.",
-		f.Gloas.Epoch, f.Gloas.At.Format(ForkTimeLayout))}
+	it := Item{Kind: ForkUnprepared, Object: f.Gloas.Name, Title: "Validators are not ready for Gloas"}
+	it.Text, it.Action = forkTexts(f.Gloas, causes)
+	it.Text += " " + UncheckedForGloas(f)
+	for _, c := range causes {
+		it.Scope = it.Scope.AlsoFor(c.scopes...)
+	}
+	it.Brief = func(caller *access.Caller) Brief {
+		var own []forkCause
+		for _, c := range causes {
+			if part := c.visibleTo(caller); len(part.names) > 0 {
+				own = append(own, part)
+			}
+		}
+		text, action := forkTexts(f.Gloas, own)
+		return Brief{Object: f.Gloas.Name, Text: text + " Keysteward cannot check everything.", Action: action}
+	}
+	return []Item{it}
+}
+
+func forkTexts(fork beacon.Fork, causes []forkCause) (text, action string) {
+	texts := []string{fmt.Sprintf("The fork applies from epoch %d, on %s.", fork.Epoch, fork.At.Format(ForkTimeLayout))}
 	var remedies []string
 	for _, c := range causes {
 		texts = append(texts, c.problem+": "+FirstNames(c.names)+".")
 		remedies = append(remedies, c.remedy)
 	}
-	texts = append(texts, UncheckedForGloas(f))
 	remedies = append(remedies, "The checklist is in docs/validators/forks.md.")
-	return []Item{{
-		Kind: ForkUnprepared, Object: f.Gloas.Name, Title: "Validators are not ready for Gloas",
-		Text: strings.Join(texts, " "), Action: strings.Join(remedies, " "),
-	}}
+	return strings.Join(texts, " "), strings.Join(remedies, " ")
 }
 
 func gloasCauses(f *facts.Facts) []forkCause {
@@ -78,24 +117,27 @@ func gloasCauses(f *facts.Facts) []forkCause {
 	}
 	for _, n := range f.Outlook.Nodes {
 		if n.Read && n.Gloas.Epoch != f.Gloas.Epoch {
-			nodes.names = append(nodes.names, n.Host)
+			nodes.add(n.Host, scope.Cluster().AlsoFor(everyPool(f.View)...))
 		}
 	}
 	for _, n := range f.ClientNotes() {
+		pod := scope.PodInPool(n.Namespace, n.Pod, n.Pool)
 		if n.GloasEpoch != nil && *n.GloasEpoch != f.Gloas.Epoch {
-			dates.names = append(dates.names, format.PodName(n.Namespace, n.Pod))
+			dates.add(pod.Name(), pod)
 		} else if n.LacksBuilderConfig {
-			pods.names = append(pods.names, format.PodName(n.Namespace, n.Pod))
+			pods.add(pod.Name(), pod)
 		}
 		if n.NeedsBuilders {
-			builders.names = append(builders.names, n.Pool)
+			builders.add(n.Pool, scope.Pool(n.Pool))
 		}
 	}
 	if slices.Contains(builders.names, fsm.DefaultPool) {
 		builders.remedy += " The default pool cannot have builders: move its keys to a named pool."
 	}
 	if scheduled := scheduledGasLimit(f); scheduled != 0 {
-		gas.names = poolsWithOtherGasLimit(f.View, scheduled)
+		for _, pool := range poolsWithOtherGasLimit(f.View, scheduled) {
+			gas.add(pool, scope.Pool(pool))
+		}
 	}
 	return slices.DeleteFunc([]forkCause{nodes, dates, pods, builders, gas}, func(c forkCause) bool {
 		return len(c.names) == 0

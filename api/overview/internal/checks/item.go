@@ -25,6 +25,12 @@ type Item struct {
 	// Title says what is wrong, Text what follows from it, and Action what to do. Command can be
 	// empty. The title must not change while the problem lasts, or its grace period begins again.
 	Title, Text, Action, Command string
+	// Brief returns what a caller with limits reads instead of the object and these texts. An item
+	// about a pool, pod or other part needs it if its texts name anything outside that part. An
+	// item about the cluster needs it or IsPublic, or such a caller reads only the title.
+	Brief func(*access.Caller) Brief
+	// IsPublic is set if the texts of an item about the cluster are fit for all who see it.
+	IsPublic bool
 	// Grace is how long the problem may last before the item is shown.
 	Grace time.Duration
 	// Since is when the problem began. If it is zero, the runner fills in when this node first
@@ -47,6 +53,8 @@ type Item struct {
 	// standIns are the items of causes that fully explain this item. A caller who sees one of them
 	// does not see this item.
 	standIns []*Item
+	// explanation is what causes have put before the action.
+	explanation string
 }
 
 // itemID identifies a problem over time.
@@ -72,9 +80,9 @@ func (it *Item) Start() time.Time {
 	return it.Since
 }
 
-// ToWire returns the item as the API shows it.
-func (it *Item) ToWire() wire.AttentionItem {
-	return wire.AttentionItem{
+// ToWire returns the item as the API shows it to the caller.
+func (it *Item) ToWire(c *access.Caller) wire.AttentionItem {
+	w := wire.AttentionItem{
 		Code:         it.Kind.Code,
 		Severity:     it.Kind.Severity,
 		Area:         it.Kind.Area,
@@ -86,6 +94,10 @@ func (it *Item) ToWire() wire.AttentionItem {
 		Action:       it.Action,
 		Command:      it.Command,
 	}
+	if c.Limited() {
+		it.shorten(&w, c)
+	}
+	return w
 }
 
 func mostUrgentFirst(a, b *Item) int {

@@ -55,7 +55,7 @@ func keystoreSourceItems(f *facts.Facts) []Item {
 		pods = append(pods, holderScope(f.View.PoolName(a.GetPool()), a.GetPod()))
 	}
 	return []Item{{
-		Kind: SourceNotJustified, Grace: 2 * f.Epoch, Scope: scope.Cluster().AlsoFor(pods...),
+		Kind: SourceNotJustified, Grace: 2 * f.Epoch, Scope: scope.Cluster().AlsoFor(pods...), IsPublic: true,
 		Title: "Pods with keystores cannot attest after a restart",
 		Text: fmt.Sprintf("A beacon node has reported epoch %d as justified, but the chain has justified only "+
 			"epoch %d. A signer may have voted with the higher epoch as its source, so the file written by "+

@@ -48,7 +48,7 @@ func leaderItems(f *facts.Facts) []Item {
 		return nil
 	}
 	it := Item{
-		Kind: NoLeader, Title: "No leader", Scope: scope.Everyone(), Command: clusterStatusCommand,
+		Kind: NoLeader, Title: "No leader", Scope: scope.Everyone(), IsPublic: true, Command: clusterStatusCommand,
 		Text: outageText(f) + ". A majority of the nodes must reach each other.",
 		Action: "Start the stopped nodes, or repair the network between them. " +
 			"If addresses have changed, give all nodes the new --peers.",
@@ -100,7 +100,7 @@ func othersHaveLeader(f *facts.Facts) bool {
 // that kind, and report a missing leader only if all nodes have it.
 func removedItem() Item {
 	return Item{
-		Kind: NoLeader, Title: "This node was removed", Scope: scope.Everyone(),
+		Kind: NoLeader, Title: "This node was removed", Scope: scope.Everyone(), IsPublic: true,
 		Text: "It is no longer a member of its cluster. It signs nothing, and its figures are outdated.",
 		Action: "Stop it, and use the remaining members in --server and in the proxies' --signer. " +
 			"To add it again, start it with an empty data folder.",
@@ -118,6 +118,7 @@ func explainEmptyNode(it *Item, checks []node.Check) {
 	for _, check := range checks {
 		if reason, waits := strings.CutPrefix(check.Detail, notBootstrapped); waits {
 			it.Text = withReason("The cluster is not bootstrapped yet", reason)
+			it.Brief = briefly("The cluster is not bootstrapped yet.", adviceTellOperator)
 			it.Action = "Start every node in --peers with the same list, " +
 				"and make sure that they can reach each other. A new cluster needs all of them, not only a majority. " +
 				"If this cluster is not new, first read \"No leader\" in docs/runbook.md."
@@ -145,6 +146,7 @@ func explainByOldAddress(f *facts.Facts, it *Item) {
 		return
 	}
 	it.Text = outageText(f) + ". " + withReason("This node waits", reason)
+	it.Brief = briefly(outageText(f)+".", adviceTellOperator)
 	it.Action = "Find out what that process is before you stop it: this node goes on as soon as it ends."
 	it.Command = ""
 	it.Grace = 0

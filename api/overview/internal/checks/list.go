@@ -131,7 +131,7 @@ func (l *List) AboutPool(pool string, kinds ...*Kind) (items []*Item) {
 }
 
 // Attention returns the first [MaxPerCode] items of each kind, the most urgent first.
-func Attention(items iter.Seq[*Item]) wire.Attention {
+func Attention(items iter.Seq[*Item], c *access.Caller) wire.Attention {
 	a := wire.Attention{Items: []wire.AttentionItem{}}
 	var shown []*Item
 	listed := make(map[*Kind]int)
@@ -144,7 +144,7 @@ func Attention(items iter.Seq[*Item]) wire.Attention {
 	}
 	slices.SortFunc(shown, mostUrgentFirst)
 	for _, it := range shown {
-		a.Items = append(a.Items, it.ToWire())
+		a.Items = append(a.Items, it.ToWire(c))
 	}
 	return a
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
-	"github.com/keysteward/keysteward/node/format"
 )
 
 var ClientOutdated = &Kind{
@@ -41,7 +40,7 @@ func outdatedItems(f *facts.Facts) (items []Item) {
 	}
 	for _, r := range f.Refusals {
 		if r.Reason == string(signer.SupersededFork) && !refusalsEnded(f, r) {
-			text := withReason("The remote signer refused "+format.Plural(int(r.Count), "request"), r.Detail)
+			text := refusalText(r, r.Detail)
 			add(&fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod, Uid: r.PodUID}, r.First, "has missed a fork", text)
 		}
 	}

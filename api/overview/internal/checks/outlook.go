@@ -47,8 +47,8 @@ func outlookItems(f *facts.Facts) (items []Item) {
 		items = append(items, Item{
 			Kind:   ForkUnknown,
 			Object: fork.Name,
-			Scope:  scope.Everyone(),
-			Title:  "This version does not know the fork " + fork.Name,
+			Scope:  scope.Everyone(), IsPublic: true,
+			Title: "This version does not know the fork " + fork.Name,
 			Text: fmt.Sprintf("It applies from epoch %d, on %s. "+
 				"From then on, deposits stop, and the signer refuses messages that it cannot hash.",
 				fork.Epoch, fork.At.Format(ForkTimeLayout)),
@@ -62,7 +62,7 @@ func outlookItems(f *facts.Facts) (items []Item) {
 		}
 		items = append(items, Item{
 			Kind:  SlotLength,
-			Scope: scope.Everyone(),
+			Scope: scope.Everyone(), IsPublic: true,
 			Title: "The chain changes the length of its slots",
 			Text: fmt.Sprintf(
 				"%s a slot lasts %d ms, but the cluster assumes %d ms. "+
@@ -75,7 +75,7 @@ func outlookItems(f *facts.Facts) (items []Item) {
 	if o.Finality.IsStalled() {
 		items = append(items, Item{
 			Kind:  ChainNotFinalizing,
-			Scope: scope.Everyone(),
+			Scope: scope.Everyone(), IsPublic: true,
 			Title: "The beacon chain does not finalize",
 			Text: fmt.Sprintf("In epoch %d, the last finalized epoch is %d. "+
 				"Deposits wait, and each missed attestation costs more than usual.",

@@ -2,9 +2,11 @@ package checks
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/overview/internal/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/scope"
 	"github.com/keysteward/keysteward/api/wire"
@@ -66,7 +68,7 @@ func refusalItems(f *facts.Facts) (items []Item) {
 		}
 		it.Reason = r.Reason
 		it.Title = it.Object + " gets no signatures: " + r.Reason
-		it.Text = withReason("The remote signer refused "+format.Plural(int(r.Count), "request"), r.Detail)
+		it.Text = refusalText(r, r.Detail)
 		it.Action = "Check the validator client's network, clock and credentials. These duties are missed, unless " +
 			"another pod performs them."
 		if strings.Contains(r.Detail, podtoken.ErrRefused.Error()+": expired") {
@@ -102,12 +104,45 @@ func refusalItems(f *facts.Facts) (items []Item) {
 			it.Kind = AttestationRefused
 			it.Title = it.Object + " asks for attestations that the beacon nodes do not confirm"
 			it.Action = "Find out which chain is right before you change anything: " +
-				"a vote for an invalid chain can cost most of the stake." +
-				adviceOnSyncing(f)
+				"a vote for an invalid chain can cost most of the stake."
+		}
+		it.Brief = refusalBrief(r, &it)
+		if reason == signerreason.Unconfirmed {
+			it.Action += adviceOnSyncing(f)
 		}
 		items = append(items, it)
 	}
 	return items
+}
+
+func refusalText(r wire.SigningRefusals, detail string) string {
+	return withReason("The remote signer refused "+format.Plural(int(r.Count), "request"), detail)
+}
+
+// refusalBrief keeps the item's present object and action.
+func refusalBrief(r wire.SigningRefusals, it *Item) func(*access.Caller) Brief {
+	brief := Brief{Object: it.Object, Text: refusalText(r, OwnDetailOf(r)), Action: it.Action}
+	return func(*access.Caller) Brief { return brief }
+}
+
+// aboutTheRequest has the reasons whose details describe only the pod, its keys and its request.
+// The details of other reasons can name beacon nodes, members and raw errors.
+var aboutTheRequest = []signerreason.Code{
+	signerreason.Slashable, signerreason.LateRequest, signerreason.ForkVersion, signerreason.LowWatermark,
+	signerreason.HistoryUnknown, signerreason.Paused, signerreason.LostRace, signerreason.NotInShare,
+	signerreason.PodFailed, signerreason.FeeRecipient, signerreason.ExpiredToken, signerreason.UnknownKey,
+	signerreason.NotHolder, signerreason.Quarantined, signerreason.NoShare, signerreason.Invalid,
+	signerreason.Malformed, signerreason.UnknownPath, signerreason.NotSigned, signerreason.TooMuchAtOnce,
+	signerreason.TooManyDecisions, signerreason.TooManyReports, signerreason.TooManyChanges,
+	signerreason.TooManyRequests,
+}
+
+// OwnDetailOf returns the detail of refusals if a caller with limits may read it, and otherwise "".
+func OwnDetailOf(r wire.SigningRefusals) string {
+	if slices.Contains(aboutTheRequest, signerreason.Code(r.Reason)) {
+		return r.Detail
+	}
+	return ""
 }
 
 // refusalRule says how refused signatures raise an attention item.

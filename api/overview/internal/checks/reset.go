@@ -63,11 +63,14 @@ func resetItems(f *facts.Facts) []Item {
 		it.Title = "The network was reset"
 		it.Scope = scope.Everyone()
 	}
+	brief := "The cluster's beacon nodes have a different genesis time than the cluster."
 	if stops {
+		brief += " The cluster does not sign, pay or assign keys."
 		it.Text += " A member does not sign, pay or assign keys if all its beacon nodes have a different genesis time."
 	} else {
 		it.Text += " Such a beacon node is not used."
 	}
+	it.Brief = briefly(brief, adviceTellOperator)
 	return []Item{it}
 }
 

@@ -23,8 +23,8 @@ func restoreItems(f *facts.Facts) []Item {
 		Kind:  RestoreUnconfirmed,
 		Title: "Restore is not confirmed",
 		Since: httpserver.Time(f.View.Meta().GetRestore().GetWallMs()),
-		Scope: scope.Everyone(),
-		Text:  "No keys are assigned, no deposits are made, and the remote signer signs nothing.",
+		Scope: scope.Everyone(), IsPublic: true,
+		Text: "No keys are assigned, no deposits are made, and the remote signer signs nothing.",
 		Action: "Stop the old cluster. Also stop every validator with a keystore that keysteward assignments " +
 			"does not list for its pod. Then confirm the restore. A key that signs in two places is slashed.",
 		Command: "keysteward restore status",

@@ -75,8 +75,8 @@ func retirementItems(f *facts.Facts) (items []Item) {
 	return items
 }
 
-// retirementScope is the key, for the callers with access to its pool, or to the namespace of its
-// last holder.
+// retirementScope is the key, for the callers with access to its pool, or to its last holder in
+// that pool.
 func retirementScope(r facts.Retirement) scope.Scope {
 	s := scope.HiddenKey(r.Record.GetObject()).AlsoFor(scope.Pool(r.Pool))
 	// The holder is parsed from the record's detail. If the remaining text differs from the key's
@@ -84,5 +84,5 @@ func retirementScope(r facts.Retirement) scope.Scope {
 	if r.Holder == nil || r.Text != r.Key.GetRetiredDetail() {
 		return s
 	}
-	return s.AlsoFor(scope.Namespace(r.Holder.Namespace))
+	return s.AlsoFor(scope.PodsInPool(r.Holder.Namespace, r.Pool))
 }

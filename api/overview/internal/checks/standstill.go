@@ -37,7 +37,7 @@ func standstillItems(f *facts.Facts) []Item {
 		"If the chain needs these keys to produce blocks, make sure that no other validator has them: " +
 		"a key that signs in two places is slashed. Then "
 	it := Item{
-		Kind: ChainWithoutBlocks, Scope: scope.Everyone(), Title: "The chain has no blocks",
+		Kind: ChainWithoutBlocks, Scope: scope.Everyone(), IsPublic: true, Title: "The chain has no blocks",
 		Text: withReason("Genesis was at "+f.Genesis.UTC().Format(ForkTimeLayout), f.Standstill.String()),
 		Action: "Check that the genesis validators are running, and that the beacon node has peers and an " +
 			"execution client. A validator client cannot attest if it imports a file that allocate " +

@@ -55,6 +55,7 @@ func reviewItems(f *facts.Facts) []Item {
 		Scope: scope.Everyone(),
 		Age:   o.lasted,
 		Text:  text,
+		Brief: briefly(o.brief(f.At), adviceTellOperator+" Do not restart pods until this is fixed."),
 		Action: "Check that the Kubernetes API server is up, and that the members can reach it, authenticate and " +
 			"create tokenreviews. Do not restart members or pods until this is fixed.",
 	}}
@@ -85,6 +86,22 @@ func reviewOutageOf(f *facts.Facts) (o reviewOutage) {
 		}
 	}
 	return o
+}
+
+// brief is the item's text without the members and their errors.
+func (o reviewOutage) brief(now time.Time) string {
+	members := func(n int) string {
+		if n < o.reachable {
+			return "some members."
+		}
+		return "the cluster."
+	}
+	text := o.consequence(now) + " New pods get no keys from " + members(len(o.failures))
+	if len(o.withoutKeys) > 0 {
+		text += " Pods whose tokens were not reviewed earlier already get no signatures from " +
+			members(len(o.withoutKeys))
+	}
+	return text
 }
 
 func (o reviewOutage) hasExpired(now time.Time) bool {

@@ -69,8 +69,8 @@ func (g tokenGroup) item(now time.Time) Item {
 		Kind:   TokenExpiring,
 		Object: first.Caller.Credential,
 		Since:  first.Notice,
-		Scope:  g.scope(),
-		Title:  g.subject() + g.singularOrPlural(" expires soon", " expire soon"),
+		Scope:  g.scope(), IsPublic: true,
+		Title: g.subject() + g.singularOrPlural(" expires soon", " expire soon"),
 		Text: g.singularOrPlural("It expires", "The first of "+g.names()+" expires") +
 			" at " + format.Time(first.Expires) + ".",
 		Action:  g.action(),

@@ -11,7 +11,7 @@ import (
 // Chain returns the newest summary of duties on the chain that any member has reported, or nil if
 // there is none.
 func (r *Reports) Chain() (newest *beacon.Summary) {
-	for _, report := range r.all() {
+	for _, report := range r.All() {
 		if s := report.Chain; s != nil && (newest == nil || s.IsNewerThan(newest)) {
 			newest = s
 		}

@@ -43,7 +43,7 @@ func (s *Sources) OnReports(collected func(map[string]MemberReport)) {
 	if s.Reports == nil {
 		return
 	}
-	s.Reports.onCollected = func() { collected(s.Reports.all()) }
+	s.Reports.onCollected = func() { collected(s.Reports.All()) }
 	s.Reports.uses = func() access.Uses { return s.Gate.Uses(s.Node.View(), time.Now()) }
 	if s.SignIn != nil {
 		s.Reports.signIn = s.SignIn.Health()
@@ -54,7 +54,7 @@ func (s *Sources) OnReports(collected func(map[string]MemberReport)) {
 // watchSignIn keeps this node's record of sign-in failures up to date, until the context ends.
 func (s *Sources) watchSignIn(ctx context.Context) {
 	for {
-		for _, r := range s.Reports.all() {
+		for _, r := range s.Reports.All() {
 			s.SignIn.Health().Learn(r.SignIn)
 		}
 		s.SignIn.Check(ctx, s.Node.View())
@@ -105,7 +105,7 @@ func (c *Collector) Collect(now time.Time, hints Hints) *Facts {
 	view := s.Node.View()
 	f := &Facts{
 		Settings: c.last.Settings, Progress: progress, Scan: c.last.Scan,
-		At: now, View: view, Status: s.Node.Status(), Reports: s.Reports.all(),
+		At: now, View: view, Status: s.Node.Status(), Reports: s.Reports.All(),
 	}
 	f.Unused = f.UnusedProducts(view)
 	c.addHistory(f)

@@ -37,7 +37,7 @@ func MergeRefusals(f *Facts) []wire.SigningRefusals {
 
 // Refusals returns the refused signing requests in the members' last reports.
 func (r *Reports) Refusals() (all []wire.SigningRefusals) {
-	for _, report := range r.all() {
+	for _, report := range r.All() {
 		all = append(all, report.Refusals...)
 	}
 	return all

@@ -79,7 +79,7 @@ func (r *Reports) ownReport() Report {
 	}
 	report.CannotDial = r.oneWay.members()
 	now := time.Now().UTC()
-	report.Runs = MergeRuns(r.all(), now)
+	report.Runs = MergeRuns(r.All(), now)
 	if report.Signer {
 		report.Runs = append(report.Runs, SignerRun{report.ID, r.started, now, report.Duties})
 	}
@@ -122,7 +122,7 @@ func (r *Reports) collect(ctx context.Context, status node.Status) {
 			} else if report, answered := r.fetchReport(ctx, status.NodeID, p); answered {
 				answers[i] = MemberReport{Report: report, ReceivedAt: time.Now().UTC()}
 			} else {
-				answers[i] = r.all()[p.ID]
+				answers[i] = r.All()[p.ID]
 				answers[i].Unreachable = true
 				answers[i].LostDisk = hasLostDisk(p.ID, report.ID)
 			}
@@ -158,7 +158,8 @@ func (r *Reports) fetchReport(ctx context.Context, ownID string, p node.Peer) (r
 	return report, answered
 }
 
-func (r *Reports) all() map[string]MemberReport {
+// All returns the last report of each member, by its ID. The caller must not change it.
+func (r *Reports) All() map[string]MemberReport {
 	if r == nil || r.last.Load() == nil {
 		return nil
 	}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/depositwait"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -62,6 +64,8 @@ type Scan struct {
 	// InKeystores counts the keys that pods hold as keystores, by the name of their pool.
 	InKeystores map[string]int
 	SourceWait  SourceWait
+	// DepositWaiters has the pools and namespaces that need a deposit.
+	DepositWaiters []depositwait.Waiter
 }
 
 // NamespaceCounts counts the pods of a namespace, and their keys and deposits by state.
@@ -93,6 +97,7 @@ func ScanState(view *fsm.View, all *shares.Shares, chain beacon.Finality, now ti
 	sc.countAllocations(view)
 	sc.countShares(view, all)
 	sc.countRequests(view)
+	sc.findDepositWaiters(view)
 	sc.countClouds(view)
 	sc.countUnconfirmedKeys(view)
 	sc.countWaitingKeys(view, all, chain)
@@ -153,6 +158,15 @@ func (sc *Scan) countRequests(view *fsm.View) {
 					n.Deposits[step]++
 				}
 			}
+		}
+	}
+}
+
+func (sc *Scan) findDepositWaiters(view *fsm.View) {
+	sc.DepositWaiters = depositwait.Waiters(view)
+	for state, n := range view.Meta().GetDepositCounts() {
+		if state < int(fsmpb.DepositState_DEPOSIT_STATE_FINAL) {
+			sc.rows += int(httpserver.Int(n))
 		}
 	}
 }

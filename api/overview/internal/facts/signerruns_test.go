@@ -38,5 +38,5 @@ func TestSignerCountsSurviveARollingRestart(t *testing.T) {
 	start("b", 1000)
 	require.EqualValues(t, 1111, exchange())
 	require.EqualValues(t, 1111, exchange())
-	require.Empty(t, MergeRuns(members["a"].all(), time.Now().Add(25*time.Hour)))
+	require.Empty(t, MergeRuns(members["a"].All(), time.Now().Add(25*time.Hour)))
 }

@@ -18,7 +18,7 @@ func Of(f *facts.Facts, items *checks.List, c *access.Caller) wire.Overview {
 		Node:        f.Status.NodeID,
 		Network:     f.Network,
 		Seeded:      f.View.Secret(fsm.SecretSeed) != nil,
-		Attention:   checks.Attention(items.For(c)),
+		Attention:   checks.Attention(items.For(c), c),
 		Clouds:      cloudFigures(f, c),
 		Cluster:     f.Cluster,
 		Unused:      f.Unused,
@@ -33,6 +33,9 @@ func Of(f *facts.Facts, items *checks.List, c *access.Caller) wire.Overview {
 		return !c.Sees(r.Namespace, r.Pod)
 	})
 	if c.Limited() {
+		for i, r := range o.SigningRefusals {
+			o.SigningRefusals[i].Detail = checks.OwnDetailOf(r)
+		}
 		o.Cluster = withoutDetails(o.Cluster)
 		return o
 	}

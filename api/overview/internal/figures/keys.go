@@ -3,6 +3,7 @@ package figures
 import (
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/depositwait"
 	"github.com/keysteward/keysteward/api/overview/internal/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
@@ -63,13 +64,29 @@ func keyFigures(f *facts.Facts, caller *access.Caller) (wire.KeyFigures, wire.De
 			k.Namespaces = append(k.Namespaces, wire.NamespaceFigures{Name: n.Name, Pods: n.Pods, Keys: n.Served})
 		}
 	}
+	if len(caller.Pools) > 0 {
+		add(nil, pendingOfPools(f.View, caller))
+	}
 	for _, n := range d.Counts {
 		d.Pending += n
 	}
-	if s := f.View.DepositStatus(); s.GetCode() != "" && (!caller.Limited() || k.WaitingPods > 0) {
-		d.Waiting = wire.Reason{Code: s.GetCode(), Detail: s.GetDetail(), Since: httpserver.Time(s.GetSinceWallMs())}
-	}
+	waiters := func(*fsm.View) []depositwait.Waiter { return f.DepositWaiters }
+	d.Waiting = depositwait.ReasonIfConcerned(f.View, caller, waiters)
 	return k, d
+}
+
+// pendingOfPools counts the pending deposits of a caller who is limited to pools, by their state.
+// The cached counts are grouped by namespace only.
+func pendingOfPools(view *fsm.View, caller *access.Caller) []uint64 {
+	counts := make([]uint64, fsmpb.DepositState_DEPOSIT_STATE_FINAL)
+	for state := fsmpb.DepositState_DEPOSIT_STATE_PLANNED; state < fsmpb.DepositState_DEPOSIT_STATE_FINAL; state++ {
+		for d := range view.DepositsIn(state) {
+			if caller.SeesKey(view.Key(d.GetPubkey())) {
+				counts[state]++
+			}
+		}
+	}
+	return counts
 }
 
 // AddPools adds the list of pools to the key statistics k. If the caller's access is restricted to

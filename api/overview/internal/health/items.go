@@ -18,7 +18,7 @@ func (e *Evaluator) worsenByItems(h wire.Health, items []*checks.Item) wire.Heal
 	stateFromResults := h.State
 	for _, it := range items {
 		if len(h.Items) < checks.MaxPerCode {
-			h.Items = append(h.Items, it.ToWire())
+			h.Items = append(h.Items, it.ToWire(e.caller))
 		}
 		if h.MissingKeys == nil {
 			h.MissingKeys = it.MissingKeys

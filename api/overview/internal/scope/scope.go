@@ -1,5 +1,5 @@
-// Package scope says what an attention item is about: the cluster, or a project, namespace, pool,
-// pod or key. [Scope.IsVisibleTo] decides from it who sees the item. Causes and health find the
+// Package scope says what an attention item is about: the cluster, or a project, pool, pod or
+// key. [Scope.IsVisibleTo] decides from it who sees the item. Causes and health find the
 // items of a pool, pod or key by it.
 package scope
 
@@ -33,11 +33,11 @@ const (
 	cluster level = iota
 	everyone
 	project
-	namespace
 	pool
 	keysOfPool
 	pod
 	podInPool
+	podsInPool
 	holder
 	key
 	credential
@@ -55,11 +55,13 @@ func Everyone() Scope { return Scope{level: everyone} }
 // Project is a project with its logical clouds.
 func Project(name string) Scope { return Scope{level: project, name: name} }
 
-// Namespace is a Kubernetes namespace.
-func Namespace(name string) Scope { return Scope{level: namespace, name: name} }
-
 // Pool is a pool as a whole. A caller who sees only some of its pods does not see it.
 func Pool(name string) Scope { return Scope{level: pool, name: name, pool: name} }
+
+// PodsInPool is the pods that a namespace has in one pool.
+func PodsInPool(namespace, pool string) Scope {
+	return Scope{level: podsInPool, namespace: namespace, pool: pool}
+}
 
 // KeysOfPool is several keys of a pool, which the item does not list.
 func KeysOfPool(name string) Scope { return Scope{level: keysOfPool, pool: name} }
@@ -133,13 +135,11 @@ func (s *Scope) IsVisibleTo(c *access.Caller) bool {
 		sees = true
 	case project:
 		sees = c.SeesProject(s.name)
-	case namespace:
-		sees = c.Sees(s.name, "")
 	case pool, keysOfPool:
 		sees = c.HasPool(s.pool)
 	case pod:
 		sees = c.Sees(s.namespace, s.pod)
-	case podInPool:
+	case podInPool, podsInPool:
 		sees = c.SeesInPool(s.namespace, s.pod, s.pool)
 	case holder:
 		sees = c.HasPool(s.pool) || (c.InPool(s.pool) && c.Sees(s.namespace, s.pod))
@@ -156,7 +156,10 @@ func (s *Scope) IsVisibleTo(c *access.Caller) bool {
 	return sees || slices.ContainsFunc(s.others, func(other Scope) bool { return other.IsVisibleTo(c) })
 }
 
-// Name returns the name of a project, namespace or pool, NAMESPACE/NAME or the UID of a pod, or a
+// IsCluster reports whether the scope is the cluster, whoever else sees it.
+func (s *Scope) IsCluster() bool { return s.level == cluster || s.level == everyone }
+
+// Name returns the name of a project or pool, NAMESPACE/NAME or the UID of a pod, or a
 // public key in hex. It is empty for the cluster, and for several keys.
 func (s *Scope) Name() string { return s.name }
 

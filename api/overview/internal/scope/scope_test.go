@@ -34,7 +34,7 @@ func TestScopeDecidesWhoSeesAnItem(t *testing.T) {
 		"zero value":         {},
 		"everyone":           {Everyone(), slices.Collect(maps.Keys(callers))},
 		"project":            {Project("p"), []string{"project"}},
-		"namespace":          {Namespace("ns"), []string{"namespace"}},
+		"pods in a pool":     {PodsInPool("ns", "default"), []string{"namespace", "pool"}},
 		"pool":               {Pool("default"), []string{"pool"}},
 		"keys of a pool":     {KeysOfPool("default"), []string{"pool"}},
 		"pod":                {Pod("ns", "files"), []string{"namespace", "pool", "pod", "pod elsewhere"}},
