@@ -347,3 +347,17 @@ func TestLostBlockNamesThePodThatHadItSigned(t *testing.T) {
 		require.Contains(h, h.requireAttention("block-missed")[0].Text, "It was signed", "the reason outlasts the pod")
 	})
 }
+
+func TestManyKeysWithTwoReasonsForTheirPauseShareAnItem(t *testing.T) {
+	t.Parallel()
+	h := withSigner(t)
+	h.node.RaiseFeatureLevel()
+	for _, key := range h.remoteKeys("web", "u1", 21).Keys {
+		target := fsm.KeyTarget(unhex(t, key))
+		h.node.Must(fsmpb.NewCommand(&fsmpb.PauseSigning{Targets: []*fsmpb.PauseTarget{target}, Reason: "moving"}))
+		h.signedElsewhere(key)
+	}
+	items := h.requireAttention("key-runs-elsewhere")
+	require.Len(t, items, 1)
+	require.NotContains(t, items[0].Command, "--pool", "that confirmation does not end these pauses")
+}

@@ -29,11 +29,13 @@ var pausedSigning = Check{Kinds: []*Kind{SigningPaused, KeyRunsElsewhere}, Find:
 type pauseGroup struct {
 	pool  string
 	cause fsmpb.Pause_Cause
+	// needsNames is set if a confirmation for the whole pool does not end the pauses.
+	needsNames bool
 }
 
 // pauseItems returns the items about paused signing, one for each pause. An item's Object names
-// what is paused, such as a key or a pool. If many keys of one pool are paused by operators, or for
-// signing elsewhere, those pauses share one item.
+// what is paused, such as a key or a pool. If many keys of one pool are paused by operators, for
+// signing elsewhere, or for both, those pauses share one item.
 func pauseItems(f *facts.Facts) (items []Item) {
 	groups := make(map[pauseGroup][]*fsmpb.Pause)
 	for p := range f.View.Pauses() {
@@ -44,7 +46,10 @@ func pauseItems(f *facts.Facts) (items []Item) {
 		case k == nil, k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED:
 			// An unknown or retired key has no duties to miss.
 		case p.GetCause() == fsmpb.Pause_CAUSE_OPERATOR, f.View.EndsWithItsPool(p):
-			group := pauseGroup{f.View.PoolOf(k), p.GetCause()}
+			group := pauseGroup{f.View.PoolOf(k), p.GetCause(), false}
+			groups[group] = append(groups[group], p)
+		case p.GetOutlastsBlock() && p.GetBlock() == fsmpb.Pause_BLOCK_UNSPECIFIED && len(p.GetPods()) == 0:
+			group := pauseGroup{f.View.PoolOf(k), p.GetCause(), true}
 			groups[group] = append(groups[group], p)
 		default:
 			items = append(items, KeyPauseItem(p, k))
@@ -59,7 +64,7 @@ func pauseItems(f *facts.Facts) (items []Item) {
 		case group.cause == fsmpb.Pause_CAUSE_OPERATOR:
 			items = append(items, manyPausesItem(group.pool, pauses))
 		default:
-			items = append(items, manyElsewhereItem(f.View, group.pool, pauses))
+			items = append(items, manyElsewhereItem(f.View, group, pauses))
 		}
 	}
 	return items
@@ -96,6 +101,7 @@ func WidePauseItem(p *fsmpb.Pause) Item {
 	default:
 		it.Command = "keysteward resume --all"
 		it.Scope = scope.Everyone()
+		it.IsPublic = true
 	}
 	if p.GetCause() == fsmpb.Pause_CAUSE_SLASHING {
 		it.Text = withReason("The pool paused itself", p.GetReason())
@@ -150,7 +156,8 @@ func manyPausesItem(pool string, pauses []*fsmpb.Pause) Item {
 }
 
 // manyElsewhereItem is for every caller who sees one of the keys, so it names none of them.
-func manyElsewhereItem(view *fsm.View, pool string, pauses []*fsmpb.Pause) Item {
+func manyElsewhereItem(view *fsm.View, group pauseGroup, pauses []*fsmpb.Pause) Item {
+	pool := group.pool
 	keys := make([]scope.Scope, len(pauses))
 	since := pauses[0].GetWallMs()
 	for i, p := range pauses {
@@ -167,7 +174,11 @@ func manyElsewhereItem(view *fsm.View, pool string, pauses []*fsmpb.Pause) Item 
 			"If you find no such client, check some of the keys with another beacon node.",
 		Command: "keysteward resume " + shell.Join("--pool", pool) + " --confirm-stopped",
 	}
-	if view.Pause(fsm.PoolTarget(pool)) != nil {
+	if group.needsNames {
+		it.Title = "Many keys of pool " + pool + " run elsewhere, and have a further reason for their pause"
+		it.Action += " Once the further reason has ended too, name the keys in keysteward resume --confirm-stopped."
+		it.Command = "keysteward pause --list"
+	} else if view.Pause(fsm.PoolTarget(pool)) != nil {
 		it.Action += " The command also ends the pause of the whole pool, so name the keys instead if that must stay."
 	}
 	return it
