@@ -140,7 +140,9 @@ func TestLimitedCallersLearnOnlyTheCodeOfWaitingDeposits(t *testing.T) {
 			}
 		}
 		require.Equal(h, 1, int(h.overview(owner).Deposits.Pending))
-		require.Zero(h, h.overview(h.ofPool("unused")).Deposits.Pending)
+		h.node.RaiseFeatureLevel()
+		h.admin(http.MethodPut, "/v1/pools/a", external+"}", http.StatusOK)
+		require.Zero(h, h.overview(h.ofPool("a")).Deposits.Pending)
 		for _, as := range []requestOption{own, owner, project} {
 			require.Equal(h, http.StatusForbidden, h.get("/metrics", as).Code)
 		}
