@@ -388,7 +388,7 @@ paths:
       operationId: getKey
       tags: [keys]
       summary: Get a key
-      description: "Roles: admin, operator, auditor, viewer, pod."
+      description: "A limited caller whose pods can have had a retired key, but did not hold it last, gets only `pubkey`, `state` and a `retiredReason` that the chain shows. Roles: admin, operator, auditor, viewer, pod."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
