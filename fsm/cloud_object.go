@@ -41,7 +41,7 @@ func (w cloudTxn) createOrReplace(c *fsmpb.PutObject) Result {
 	case c.GetReplace() && old == nil:
 		return Result{Refusal: refuseObjectUnknown(objectText(requested))}
 	case c.GetReplace():
-		return w.replaceObject(old, requested)
+		return w.replaceObject(old, requested, c.GetNamespaceChoice())
 	case old != nil && sameCreation && sameOperatorFields(old, requested):
 		return Result{Value: old}
 	case old != nil:
@@ -57,12 +57,14 @@ func (w cloudTxn) createOrReplace(c *fsmpb.PutObject) Result {
 	if cloud := requested.GetCloud(); cloud != nil {
 		cloud.State = fsmpb.CloudState_CLOUD_STATE_CREATED
 		cloud.SinceMs = w.meta.GetClusterTimeMs()
+		cloud.NamespaceGrants = grantsOfNewCloud(c.GetNamespaceChoice())
 	}
 	if cluster := requested.GetCluster(); cluster != nil && w.follows(namespacesCanBeKept) {
 		// An earlier registration of the same Kubernetes cluster may have listed namespaces that
 		// must be kept. That list was deleted with the registration.
 		cluster.KeptUnknownUpTo = w.meta.GetGeneration()
 	}
+	w.decideGrant(requested, c.GetNamespaceChoice())
 	w.putObject(requested)
 	w.recordObject(requested, "create")
 	w.recordIdentities(nil, requested)
@@ -92,6 +94,7 @@ func operatorFields(o *fsmpb.Object) *fsmpb.Object {
 		c.Actions = nil
 		c.SinceMs = 0
 		c.Disputed = nil
+		c.NamespaceGrants = nil
 	}
 	return o
 }
@@ -115,7 +118,7 @@ func sameOperatorFields(a, b *fsmpb.Object) bool {
 	return proto.Equal(a, b)
 }
 
-func (w cloudTxn) replaceObject(old, requested *fsmpb.Object) Result {
+func (w cloudTxn) replaceObject(old, requested *fsmpb.Object, choice fsmpb.NamespaceChoice) Result {
 	keepRsync(old, requested)
 	keepsSecret := requested.GetCloud() != nil || bytes.Equal(ciphertextOf(old), ciphertextOf(requested))
 	if sameOperatorFields(old, requested) && keepsSecret {
@@ -141,10 +144,12 @@ func (w cloudTxn) replaceObject(old, requested *fsmpb.Object) Result {
 		c.Actions = was.GetActions()
 		c.SinceMs = was.GetSinceMs()
 		c.Disputed = was.GetDisputed()
+		c.NamespaceGrants = grantsAfterReplacement(c, was)
 		if c.GetPlan() != nil && LiveChanges(w.meta) {
 			c.Plan = planWithSettings(was)
 		}
 	}
+	w.decideGrant(requested, choice)
 	w.putObject(requested)
 	w.recordObject(requested, "change")
 	w.recordIdentities(old, requested)

@@ -51,7 +51,7 @@ type dryRun struct {
 func (s *Service) dryRun(c *httpserver.Call, body wire.DryRun) (httpserver.Answer, error) {
 	r := dryRun{call: c, editors: map[wire.DryRunChangeKind]editor{
 		wire.DryRunChangeKindCloud:      s.clouds().editor(),
-		wire.DryRunChangeKindCluster:    references.editor(),
+		wire.DryRunChangeKindCluster:    s.references().editor(),
 		wire.DryRunChangeKindPermission: s.permissions().editor(),
 		wire.DryRunChangeKindQuota:      s.quotas().editor(),
 		wire.DryRunChangeKindKeyValues:  keyValues.editor(),

@@ -187,7 +187,7 @@ func (k objectHandlers[P, W]) put(c *httpserver.Call, replace bool) (httpserver.
 		}
 	}
 	kept, err := httpserver.ProposeFor[*fsmpb.Object](c, fsmpb.NewCommand(&fsmpb.PutObject{
-		Object: o, Replace: replace && (!k.putCreates || k.exists(c)),
+		Object: o, Replace: replace && (!k.putCreates || k.exists(c)), NamespaceChoice: namespaceChoiceOfPut(c, o),
 	}))
 	if err != nil {
 		return httpserver.Answer{}, err

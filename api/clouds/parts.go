@@ -23,6 +23,7 @@ var cloudParams = []string{projectParam, cloudParam}
 
 var references = objectHandlers[*fsmpb.ClusterReference, wire.ClusterReference]{
 	kindName: "cluster reference", parentParams: cloudParams, nameParam: referenceParam, awaitsTermination: true,
+	guarded: true,
 	all: func(v *fsm.View, parents []string) iter.Seq[*fsmpb.ClusterReference] {
 		return v.ClusterReferences(parents[0], parents[1])
 	},

@@ -83,6 +83,7 @@ func testPolicyOnNamespaces(t *testing.T, s *scene) {
 	annotations := map[string]string{
 		"contact":              contact,
 		annotationCreatedBy:    s.id(),
+		annotationCreatedFor:   project,
 		annotationRegistration: registration,
 	}
 	require.Equal(t, annotations, s.requireNamespace().Annotations)

@@ -77,6 +77,11 @@ func (t *cloudTask) applyAll(
 	// Always follow up with a drift check. If an attempt is interrupted, one of its requests may
 	// still reach the cluster later. The drift check corrects whatever such a request changes.
 	defer t.worker.checkDriftSoon()
+	// This comes first, because a withdrawal also updates existing bindings. A failed read must not
+	// delay the withdrawal; prepareNamespace decides again before anything is created.
+	if foreign, _ := t.worker.isForeign(ctx, c, cloud); foreign {
+		return t.withhold(ctx, c, cloud)
+	}
 	obsolete := t.newObsoleteAccounts(ctx, c, accounts)
 	// Skip the search for obsolete roles and bindings when a cloud is instantiated for the first
 	// time, because it has none yet. A deleted cloud of the same name may have left objects behind,

@@ -27,6 +27,10 @@ func TestCloudsAndCSRsOnKubernetes(t *testing.T) { //nolint:tparallel // the las
 	t.Run("together", func(t *testing.T) {
 		for name, test := range map[string]func(*testing.T, *scene){
 			"lifecycle": testLifecycle, "two clouds of one user": testOneUser, "second reference": testSecondReference,
+			"namespace needs adoption": testNamespaceNeedsAdoption,
+			"namespace of the project": testProjectGetsItsNamespaceAgain,
+			"namespace of others":      testNamespaceOfAnotherProject,
+			"namespace appears first":  testNamespaceAppearsBeforeItsCreation,
 			"namespace that was there": testForeignNamespace,
 			"shared namespace":         testSharedNamespace, "rotate key": testRotateKey,
 			"permissions withdrawn although one fails":           testPermissionsWithdrawnDespiteErrors,

@@ -88,6 +88,14 @@ func TestCloudsThroughEMCO(t *testing.T) {
 		"one quota":         testRsyncOneQuota,
 		"defaults":          func(t *testing.T, s emco) { t.Helper(); testDefaults(t, s.scene) },
 	})
+	run("rsync", tests{
+		"namespace needs adoption": func(t *testing.T, s emco) { t.Helper(); testNamespaceNeedsAdoption(t, s.scene) },
+		"namespace of the project": func(t *testing.T, s emco) {
+			t.Helper()
+			testProjectGetsItsNamespaceAgain(t, s.scene)
+		},
+		"namespace of others": testRsyncNamespaceOfAnotherProject,
+	})
 	run("rsync", tests{"leader dies": rsyncFaults(leaderDies)})
 	run("rsync", tests{"response lost": rsyncFaults(responseLost)})
 	run("rsync", tests{"leader paused": rsyncFaults(leaderPaused)})

@@ -112,8 +112,13 @@ func (w *clusterWorker) prepareNamespace(
 		return nil, err
 	case found.DeletionTimestamp != nil:
 		return nil, terminatingError(name)
+	case !mayUse(view, cloud, w.key, found):
+		return nil, notOwnedError(cloud, w.key)
 	}
-	changed, err := w.takeOverLabels(ctx, c, view, found, wanted.labels)
+	changed, err := c.disownOtherProject(ctx, found, cloud.GetProject())
+	if err == nil {
+		changed, err = w.takeOverLabels(ctx, c, view, changed, wanted.labels)
+	}
 	if err == nil {
 		changed, err = c.changeNamespace(ctx, changed, clusterID, wanted)
 	}
@@ -154,6 +159,7 @@ func (c *clusterConnection) createNamespace(
 	meta.Labels[certificate.LabelClusterID] = clusterID
 	meta.Labels[certificate.LabelGeneration] = strconv.FormatUint(cloud.GetGeneration(), 10)
 	meta.Annotations[annotationCreatedBy] = clusterID
+	meta.Annotations[annotationCreatedFor] = cloud.GetProject()
 	meta.Annotations[annotationRegistration] = through.String()
 	options := metav1.CreateOptions{FieldManager: certificate.FieldManager}
 	created, err := c.core.Namespaces().Create(ctx, &core.Namespace{ObjectMeta: meta}, options)
@@ -251,7 +257,7 @@ var nonCloudFields = map[string][]string{
 		monitor.Label, core.LabelMetadataName, certificate.LabelClusterID,
 		certificate.LabelManagedBy, certificate.LabelGeneration,
 	},
-	annotationFields: {annotationCreatedBy, annotationRegistration},
+	annotationFields: {annotationCreatedBy, annotationCreatedFor, annotationRegistration},
 }
 
 // fieldOwners says who has set a label or an annotation of a namespace.

@@ -96,6 +96,9 @@ type accountRequest struct {
 // prepare returns the name of the person's account, once the account has her rights.
 func (r accountRequest) prepare(ctx context.Context) (string, error) {
 	cloud := cloudOf(r.view, r.row)
+	if r.main.GetCode() == CodeNamespaceNotOwned {
+		return "", notOwnedError(cloud, r.worker.key)
+	}
 	account := AccountName(r.view, r.row)
 	isReady := func() (bool, error) { return r.annotate(ctx, account) }
 	if fsm.IsTeam(cloud, r.row.GetGeneration()) {

@@ -33,6 +33,7 @@ func IsReady(view *fsm.View, main *fsmpb.Certificate, now time.Time) bool {
 // missing response.
 var objectCodes = []string{
 	CodeApplyFailed, CodeForbidden, CodeUnreachable, CodeLabelTaken, CodeNamespaceMissing, CodeNamespaceTerminating,
+	CodeNamespaceNotOwned,
 }
 
 // HasObjects reports whether a cloud's plan was applied to the cluster of its main row, and no

@@ -50,6 +50,9 @@ const (
 	CodeNamespaceTerminating = "namespace-terminating"
 	// CodeNamespaceMissing means that a permission requires a namespace that does not exist.
 	CodeNamespaceMissing = "namespace-missing"
+	// CodeNamespaceNotOwned means that nothing is applied, because a caller with limits chose a
+	// namespace that was not created for the cloud's project.
+	CodeNamespaceNotOwned = "namespace-not-owned"
 	// CodeLabelTaken means that the cloud cannot set its labels on an existing namespace. Either
 	// another party manages one of those labels, or another Keysteward cluster uses the namespace.
 	CodeLabelTaken = "label-taken"

@@ -105,12 +105,7 @@ func (it *rsyncIteration) run(ctx context.Context) {
 		}
 	}
 	for name, rows := range byNamespace {
-		id, namespace := it.installNamespace(ctx, name, rows)
-		for _, row := range rows {
-			if it.applyPlan(ctx, row, namespace).why.code != "" && !namespace.unfinished {
-				it.cluster.RetryNamespace(id)
-			}
-		}
+		it.applyInNamespace(ctx, name, rows)
 	}
 	it.replaceBlocked(ctx)
 	it.removeObsolete(ctx)

@@ -34,20 +34,22 @@ func (it *rsyncIteration) newContext(row *fsmpb.Certificate, slot string, conten
 }
 
 // installNamespace takes the next step toward creating a namespace through EMCO's rsync. The
-// argument rows has the records of the logical clouds that share the namespace.
+// argument rows has the records of the logical clouds that share the namespace. ours is set
+// once the namespace is known to be one that we created.
 //
 // The namespace's AppContext keeps its ID across revisions. Whether we created the namespace is
 // stored under that ID, and a new ID would lose this fact.
 func (it *rsyncIteration) installNamespace(
 	ctx context.Context, name string, rows []*fsmpb.Certificate,
-) (id string, result combinedProgress) {
+) (result combinedProgress, ours bool) {
 	wanted := newNamespaceMeta()
 	revision := uint64(0)
 	for _, row := range rows {
 		wanted.add(plannedMeta(cloudOf(it.view, row)))
 		revision = max(revision, row.GetWanted())
 	}
-	r := it.newContext(nil, "namespace "+name).Record
+	r := it.namespaceRecord(name)
+	r.CreatedFor = rows[0].GetProject() // Clouds of different projects never share a namespace.
 	r.Version = rsync.ID(wanted.labels, revision)
 	if len(wanted.annotations) > 0 {
 		// Annotations enter the version only if there are any, so that a namespace without
@@ -56,7 +58,7 @@ func (it *rsyncIteration) installNamespace(
 	}
 	it.wanted[r.ID] = true
 	if it.err != nil {
-		return r.ID, combinedProgress{unfinished: true}
+		return combinedProgress{unfinished: true}, false
 	}
 	progress, err := it.cluster.ApplyNamespace(ctx, r, kubeclient.ApplyMeta{
 		Name:        name,
@@ -70,7 +72,7 @@ func (it *rsyncIteration) installNamespace(
 			rsyncRemarks(remarkOnAnnotations, "annotate", own.annotations, wanted.annotations, progress.Annotations),
 		)
 	}
-	return r.ID, it.recordProgress(progress, err)
+	return it.recordProgress(progress, err), progress.Ours
 }
 
 // rsyncRemarks returns notes for the operator about labels, or annotations, that differ from what a

@@ -130,6 +130,10 @@ func (w *clusterWorker) waitReasonLocked(
 ) (kind fsmpb.CertificateObservation_Kind, why reason, settled bool) {
 	kind = fsmpb.CertificateObservation_KIND_WAITING
 	why, began := w.tasksOf(row, now)
+	if why.code == CodeNamespaceNotOwned && fsm.HasNamespaceGrant(cloud, w.key.provider, w.key.name) {
+		// The task has not run since the adoption. Commands stop waiting at this reason.
+		why = reason{}
+	}
 	if w.connState.unreachable.code != "" {
 		why = w.connState.unreachable
 	}

@@ -45,6 +45,8 @@ type trackedContext struct {
 	appliedAt time.Time // appliedAt is when the context was last seen applied.
 	// problem describes the last failure. It is kept during retries.
 	problem string
+	// ours is the last value of Progress.Ours.
+	ours bool
 	// retryNamespace requests another attempt to create the namespace; see RetryNamespace.
 	retryNamespace              bool
 	install, uninstall, rewrite attempts

@@ -58,6 +58,9 @@ type Record struct {
 	Created     bool              `json:"created,omitempty"`
 	Labels      map[string]string `json:"labels,omitempty"`
 	Annotations map[string]string `json:"annotations,omitempty"`
+	// CreatedFor is the project for which Keysteward created the namespace. It is empty once
+	// another project has used the namespace, and in the records of versions up to 0.11.0.
+	CreatedFor string `json:"createdFor,omitempty"`
 }
 
 // Has reports whether the AppContext contains an object of this kind.

@@ -34,6 +34,8 @@ type Progress struct {
 	Labels map[string]string
 	// Annotations is like Labels, but has the annotations.
 	Annotations map[string]string
+	// Ours is set only with Done. It means that the namespace is one that Keysteward created.
+	Ours bool
 }
 
 // Install takes the next step toward getting an AppContext applied. It does not wait for rsync, so

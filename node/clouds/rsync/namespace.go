@@ -48,7 +48,7 @@ func (c *Cluster) ApplyNamespace(ctx context.Context, want Record, meta kubeclie
 		t = &trackedContext{}
 	}
 	if t.Version == want.Version && time.Since(t.appliedAt) < rereadAfter {
-		return Progress{Done: true, Labels: t.Labels, Annotations: t.Annotations}, nil
+		return Progress{Done: true, Labels: t.Labels, Annotations: t.Annotations, Ours: t.ours}, nil
 	}
 	s, err := c.read(ctx, want.ID)
 	if err != nil {
@@ -57,6 +57,9 @@ func (c *Cluster) ApplyNamespace(ctx context.Context, want Record, meta kubeclie
 	namespace := s.resource(meta.Name + "+" + KindNamespace)
 	marker := s.resource(markerName(want.ID) + "+" + kindMarker)
 	created, set := s.namespaceResult(&t.Record, namespace, marker)
+	if created && t.CreatedFor != want.CreatedFor {
+		want.CreatedFor = ""
+	}
 	want.Created = created
 	want.Labels = set.Labels
 	want.Annotations = set.Annotations
@@ -74,12 +77,24 @@ func (c *Cluster) ApplyNamespace(ctx context.Context, want Record, meta kubeclie
 		err = c.write(ctx, s, t, labelNamespaceContext(want, meta))
 	default:
 		done = true
+		// Both steps apply the marker only in a namespace that we created.
+		t.ours = s.statusOf(marker) == applied
 		err = c.keepResult(ctx, s, t, want)
 	}
 	p, err := t.progress(s, done, err)
+	p.Ours = p.Done && t.ours
 	p.Labels = want.Labels
 	p.Annotations = want.Annotations
 	return p, err
+}
+
+// CreatedFor reports whether we have created the namespace of an AppContext, and returns its
+// Record.CreatedFor.
+func (c *Cluster) CreatedFor(id string) (project string, created bool) {
+	if t := c.contexts[id]; t != nil {
+		return t.CreatedFor, t.Created
+	}
+	return "", false
 }
 
 // RetryNamespace makes [Cluster.ApplyNamespace] try again to create the namespace. It does nothing

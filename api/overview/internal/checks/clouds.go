@@ -88,6 +88,9 @@ func cloudItem(f *facts.Facts, row *fsmpb.Certificate) (_ Item, due bool) {
 		Command: "keysteward clouds status " + shell.Join(row.GetProject(), row.GetCloud()),
 		Scope:   scope.Project(row.GetProject()),
 	}
+	if row.GetCode() == clouds.CodeNamespaceNotOwned {
+		it.Action = "Terminate the cloud and use a new namespace. Adopt this one only if the project may read and change all that is in it."
+	}
 	if failed {
 		it.Kind = CloudFailed
 		it.Title = "Cloud " + name + " has failed in " + row.GetCluster()

@@ -1,0 +1,132 @@
+package servertest
+
+import (
+	"context"
+	"net/http"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api"
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/apitest"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// recreateCloud replaces the cloud of withCloud by one without references that this caller creates.
+func (h *harness) recreateCloud(as requestOption) {
+	h.Helper()
+	require.Equal(h, http.StatusNoContent, h.do("", http.MethodDelete, cloudUnderTest, "", as).Code)
+	w := h.do("", http.MethodPost, "/v2/projects/p/logical-clouds",
+		`{"metadata":{"name":"c"},"spec":{"namespace":"ns","user":{"userName":"jane"}}}`, as)
+	require.Equal(h, http.StatusCreated, w.Code, w.Body)
+	h.createAsAdmin(cloudUnderTest+"/user-permissions", permission("view", "ns"))
+}
+
+func (h *harness) addCluster(name string, as requestOption) *responseRecorder {
+	return h.do("", http.MethodPost, cloudUnderTest+"/cluster-references", reference(name, name), as)
+}
+
+func TestOnlyACallerWithoutLimitsAdoptsANamespace(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	h.node.RaiseFeatureLevel()
+	h.withCloud()
+	granted := func(cluster string) bool { return fsm.HasNamespaceGrant(h.cloud(), "cp", cluster) }
+	require.True(t, granted("one"))
+
+	named := h.limitedToken(access.RoleOperator, []string{"ns"}, []string{"p"})
+	h.recreateCloud(named)
+	lead := h.limitedToken(access.RoleOperator, nil, []string{"p"})
+	require.Equal(t, http.StatusCreated, h.addCluster("one", named).Code)
+	require.Equal(t, http.StatusCreated, h.addCluster("two", lead).Code)
+	require.True(t, granted("one"), "her credential names the namespace")
+	require.False(t, granted("two"))
+
+	h.recreateCloud(lead)
+	h.createAsAdmin(cloudUnderTest+"/cluster-references", reference("one", "one"))
+	h.createAsAdmin(cloudUnderTest+"/cluster-references", reference("two", "two"))
+	h.act("apply")
+	h.act("update")
+	const adopt = cloudUnderTest + "/update?adoptNamespace="
+	requireProblem(
+		t,
+		h.do("", http.MethodPost, adopt+"cp/one/ns", "", lead),
+		http.StatusForbidden,
+		problem.Forbidden,
+		"",
+	)
+	for _, wrong := range []string{"", "ns", "cp/one/other", "cp/one/ns,cp/three/ns"} {
+		require.Equal(t, http.StatusBadRequest, h.do(access.RoleAdmin, http.MethodPost, adopt+wrong, "").Code, wrong)
+	}
+	require.False(t, granted("one"))
+	h.act("update?adoptNamespace=cp/one/ns")
+	require.True(t, granted("one"))
+	require.False(t, granted("two"))
+}
+
+func TestLimitedCallerCarriesNoForeignPermissionToAnotherCluster(t *testing.T) {
+	t.Parallel()
+	for _, namespace := range []string{"monitoring", ""} {
+		h := newHarness(t)
+		h.node.RaiseFeatureLevel()
+		h.withCloud()
+		lead := h.limitedToken(access.RoleOperator, nil, []string{"p"})
+		h.recreateCloud(lead)
+		require.Equal(t, http.StatusCreated, h.addCluster("one", lead).Code)
+		h.createAsAdmin(cloudUnderTest+"/user-permissions", permission("wide", namespace))
+		requireProblem(t, h.addCluster("two", lead), http.StatusForbidden, problem.Forbidden, "")
+		point := func(cluster string) int {
+			return h.do(
+				"",
+				http.MethodPut,
+				cloudUnderTest+"/cluster-references/one",
+				reference("one", cluster),
+				lead,
+			).Code
+		}
+		require.Equal(t, http.StatusForbidden, point("two"))
+		require.Equal(t, http.StatusOK, point("one"))
+	}
+}
+
+// occupiedClusters says for each reachable cluster whether a cloud's namespace is someone else's.
+type occupiedClusters struct {
+	apitest.NoClusters
+
+	foreign map[string]bool
+}
+
+func (o occupiedClusters) IsForeignNamespace(
+	ctx context.Context, k *fsmpb.LogicalCloud, provider, cluster string,
+) (bool, error) {
+	if foreign, reachable := o.foreign[cluster]; reachable {
+		return foreign, nil
+	}
+	return o.NoClusters.IsForeignNamespace(ctx, k, provider, cluster)
+}
+
+func TestNamespaceIsCheckedWithTheRequestBelowItsFeatureLevel(t *testing.T) {
+	t.Parallel()
+	foreign := map[string]bool{"one": true}
+	h := newHarness(t, func(c *api.Config) { c.Clusters = occupiedClusters{foreign: foreign} })
+	h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.DefaultsLevel - 1}))
+	h.withCloud()
+	lead := h.limitedToken(access.RoleOperator, nil, []string{"p"})
+	h.recreateCloud(lead)
+	requireProblem(t, h.addCluster("one", lead), http.StatusForbidden, problem.Forbidden, "")
+	requireProblem(t, h.addCluster("two", lead), http.StatusConflict, problem.FeatureLevel, "")
+	foreign["two"] = false
+	require.Equal(t, http.StatusCreated, h.addCluster("two", lead).Code)
+
+	act := func(action string) int { return h.do("", http.MethodPost, cloudUnderTest+"/"+action, "", lead).Code }
+	foreign["two"] = true
+	require.Equal(t, http.StatusForbidden, act("instantiate"))
+	require.Equal(t, http.StatusForbidden, act("apply"))
+	foreign["two"] = false
+	require.Equal(t, http.StatusAccepted, act("instantiate"))
+	delete(foreign, "two")
+	require.Equal(t, http.StatusAccepted, act("update"), "a withdrawal needs no cluster")
+}
