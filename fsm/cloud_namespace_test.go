@@ -15,7 +15,7 @@ const (
 	byLead         = fsmpb.NamespaceChoice_NAMESPACE_CHOICE_LIMITED
 )
 
-// cloudCreatedBy returns a state with the clusters k and l, and the cloud p/c with a reference to k.
+// cloudCreatedBy returns a state with the clusters k and l, and the cloud p/c that refers to k.
 func cloudCreatedBy(t *testing.T, choice fsmpb.NamespaceChoice) *replica {
 	t.Helper()
 	r := newReplica(t)

@@ -64,8 +64,8 @@ func notOwnedError(cloud *fsmpb.LogicalCloud, at clusterKey) error {
 	)
 }
 
-// isForeign reports whether a cloud's namespace exists, is not being deleted, and is not the cloud's
-// to use.
+// isForeign reports whether a cloud's namespace exists, is not being deleted, and is not the
+// cloud's to use.
 func (w *clusterWorker) isForeign(ctx context.Context, c *clusterConnection, cloud *fsmpb.LogicalCloud) (bool, error) {
 	if fsm.HasNamespaceGrant(cloud, w.key.provider, w.key.name) {
 		return false, nil
@@ -86,8 +86,8 @@ func (c *clusterConnection) existsForOthers(
 	return n.DeletionTimestamp == nil && !isCreatedFor(view, cloud.GetProject(), n), nil
 }
 
-// IsForeignNamespace reports whether a cloud's namespace exists in a Kubernetes cluster, and was not
-// created for the cloud's project. The error is a [*Problem].
+// IsForeignNamespace reports whether a cloud's namespace exists in a Kubernetes cluster, and was
+// not created for the cloud's project. The error is a [*Problem].
 func (c *Controller) IsForeignNamespace(
 	ctx context.Context, cloud *fsmpb.LogicalCloud, provider, cluster string,
 ) (bool, error) {
