@@ -3196,6 +3196,10 @@ paths:
         deleted or changed, it deletes the namespace as `terminate` does.
         Roles: admin, operator.
       parameters:
+        - name: adoptNamespace
+          in: query
+          description: "`PROVIDER/CLUSTER/NAMESPACE`, or several separated by commas. The cloud gets its namespace in that cluster with all its content, although Keysteward did not create it for the project (`namespace-not-owned`). 403 for a caller with limits, unless its credential names the namespace. Needs feature level 14."
+          schema: {type: string}
         - {$ref: "#/components/parameters/KeepNamespace"}
       responses:
         "202":
@@ -6340,7 +6344,7 @@ components:
             `namespace-missing`, `apply-failed`, `stuck`, `kubeconfig-invalid`, `denied`,
             `failed`, `expired`, `other-cluster`, `label-taken`, `internal`,
             `certificate-rejected`, `rsync-unavailable`, `monitor-silent`, `login-refused`,
-            `login-failed`.
+            `login-failed`, `namespace-not-owned`.
         message: {type: string, description: Description of the reason.}
         since: {type: string, format: date-time}
     CertificateStatus:

@@ -63,13 +63,20 @@ type ActOptions struct {
 	// KeepNamespace keeps the namespace with its content in every cluster that the cloud leaves.
 	// Servers that cannot do so refuse the action.
 	KeepNamespace bool
+	// AdoptNamespace lets [Update] give the cloud a namespace that Keysteward did not create for its
+	// project. It is PROVIDER/CLUSTER/NAMESPACE, or several of them separated by commas.
+	AdoptNamespace string
 }
 
 func (o ActOptions) query() url.Values {
-	if !o.KeepNamespace {
-		return nil
+	query := url.Values{}
+	if o.KeepNamespace {
+		query.Set("keepNamespace", "true")
 	}
-	return url.Values{"keepNamespace": {"true"}}
+	if o.AdoptNamespace != "" {
+		query.Set("adoptNamespace", o.AdoptNamespace)
+	}
+	return query
 }
 
 // PreviewTermination returns what [Terminate] would delete with these options. It changes nothing.

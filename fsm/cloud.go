@@ -105,6 +105,7 @@ func copyCloud(o *fsmpb.Object) (*fsmpb.Object, *fsmpb.LogicalCloud) {
 		KeepNamespace:     old.GetKeepNamespace(),
 		Identities:        old.GetIdentities(),
 		Disputed:          old.GetDisputed(),
+		NamespaceGrants:   old.GetNamespaceGrants(),
 	}
 	return &fsmpb.Object{
 		Kind:          &fsmpb.Object_Cloud{Cloud: c},
@@ -135,6 +136,7 @@ func (w cloudTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 		return Result{Refusal: refusal}
 	}
 	next, c := copyCloud(o)
+	c.NamespaceGrants = w.grantsFor(c, a.GetNamespaceChoice())
 	var refusal *Refusal
 	switch a.GetAction() {
 	case fsmpb.ActOnCloud_ACTION_INSTANTIATE:
@@ -168,6 +170,7 @@ func (w cloudTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 	}
 	w.appendAction(c, actionTexts[a.GetAction()])
 	w.dropRowsKeptForRemarks(c)
+	w.adoptNamespaces(c, a)
 	w.putObject(next)
 	w.updateCloudState(a.GetProject(), a.GetCloud())
 	w.record(cloudAction(a), objectPath(o),

@@ -66,6 +66,9 @@ func (w restoreTxn) narrowCloud(o *fsmpb.Object, old *entryTxn, discardedAge rel
 	if discardedAge == ageOlder && w.meta.GetRestore().GetUncompared() {
 		old = nil
 	}
+	if old != nil && discardedAge != ageOlder {
+		c.NamespaceGrants = commonGrants(c, was)
+	}
 	deletesAlike, withheld := w.compareRemovals(c, old)
 	switch {
 	case !IsUp(c):

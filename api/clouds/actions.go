@@ -27,13 +27,13 @@ func (s *Service) actionHandler(action fsmpb.ActOnCloud_Action) handler {
 			return slices.Contains(noOpStates[action], cloudState(k))
 		})
 		if err == nil && unaffected == nil {
-			_, err = c.Propose(fsmpb.NewCommand(&fsmpb.ActOnCloud{
+			err = s.proposeAction(c, &fsmpb.ActOnCloud{
 				Project:       names[0],
 				Cloud:         names[1],
 				Action:        action,
 				KeepNamespace: keep,
 				Key:           s.secrets.NextKey(names[0], names[1], action),
-			}))
+			})
 		}
 		if err != nil {
 			return httpserver.Answer{}, err

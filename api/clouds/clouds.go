@@ -62,6 +62,7 @@ type Clusters interface {
 // liveClusters is an optional extension of [Clusters], which is a released interface and cannot
 // gain methods. The routes that need these methods answer 404 if an implementation lacks them.
 type liveClusters interface {
+	IsForeignNamespace(ctx context.Context, cloud *fsmpb.LogicalCloud, provider, cluster string) (bool, error)
 	MoveClouds(ctx context.Context, provider, cluster string, caller *fsmpb.Caller) controller.Report
 	NamespaceFate(ctx context.Context, view *fsm.View, row *fsmpb.Certificate, keep bool) controller.NamespaceFate
 }

@@ -5486,7 +5486,7 @@ type WaitReason struct {
 	// `namespace-missing`, `apply-failed`, `stuck`, `kubeconfig-invalid`, `denied`,
 	// `failed`, `expired`, `other-cluster`, `label-taken`, `internal`,
 	// `certificate-rejected`, `rsync-unavailable`, `monitor-silent`, `login-refused`,
-	// `login-failed`.
+	// `login-failed`, `namespace-not-owned`.
 	Code string `json:"code"`
 
 	// Message Description of the reason.
@@ -6433,6 +6433,9 @@ type ListCloudTokensParamsConsistency string
 
 // UpdateLogicalCloudParams defines parameters for UpdateLogicalCloud.
 type UpdateLogicalCloudParams struct {
+	// AdoptNamespace `PROVIDER/CLUSTER/NAMESPACE`, or several separated by commas. The cloud gets its namespace in that cluster with all its content, although Keysteward did not create it for the project (`namespace-not-owned`). 403 for a caller with limits, unless its credential names the namespace. Needs feature level 14.
+	AdoptNamespace string `form:"adoptNamespace,omitempty" json:"adoptNamespace,omitempty,omitzero"`
+
 	// KeepNamespace Keep the namespace with its content in every cluster that the cloud leaves. With it, `terminate` is also accepted while the cloud is Terminating. Needs feature level 8.
 	KeepNamespace KeepNamespace `form:"keepNamespace,omitempty" json:"keepNamespace,omitempty,omitzero"`
 }

@@ -184,6 +184,8 @@ var (
 	ProjectCreate = declare("project.create", Plain, "Project created")
 	ProjectDelete = declare("project.delete", Plain, "Project deleted")
 
+	CloudAdoptNamespace = declare("cloud.adopt-namespace", Plain, "Namespace adopted for a cloud")
+
 	CloudApply         = declare("cloud.apply", Progress, "Cloud applied")
 	CloudChange        = declare("cloud.change", Plain, "Cloud changed")
 	CloudCreate        = declare("cloud.create", Plain, "Cloud created")

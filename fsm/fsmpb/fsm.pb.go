@@ -576,6 +576,59 @@ func (CloudState) EnumDescriptor() ([]byte, []int) {
 	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{8}
 }
 
+// NamespaceChoice says which namespaces the caller of a command may give to a cloud.
+type NamespaceChoice int32
+
+const (
+	// The command was proposed below level 14, or does not concern a namespace.
+	NamespaceChoice_NAMESPACE_CHOICE_UNSPECIFIED NamespaceChoice = 0
+	// The caller has no limits, or its credential names the cloud's namespace.
+	NamespaceChoice_NAMESPACE_CHOICE_FREE NamespaceChoice = 1
+	// The caller gets only a namespace that Keysteward creates, or created, for the cloud's project.
+	NamespaceChoice_NAMESPACE_CHOICE_LIMITED NamespaceChoice = 2
+)
+
+// Enum value maps for NamespaceChoice.
+var (
+	NamespaceChoice_name = map[int32]string{
+		0: "NAMESPACE_CHOICE_UNSPECIFIED",
+		1: "NAMESPACE_CHOICE_FREE",
+		2: "NAMESPACE_CHOICE_LIMITED",
+	}
+	NamespaceChoice_value = map[string]int32{
+		"NAMESPACE_CHOICE_UNSPECIFIED": 0,
+		"NAMESPACE_CHOICE_FREE":        1,
+		"NAMESPACE_CHOICE_LIMITED":     2,
+	}
+)
+
+func (x NamespaceChoice) Enum() *NamespaceChoice {
+	p := new(NamespaceChoice)
+	*p = x
+	return p
+}
+
+func (x NamespaceChoice) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (NamespaceChoice) Descriptor() protoreflect.EnumDescriptor {
+	return file_fsm_fsmpb_fsm_proto_enumTypes[9].Descriptor()
+}
+
+func (NamespaceChoice) Type() protoreflect.EnumType {
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[9]
+}
+
+func (x NamespaceChoice) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use NamespaceChoice.Descriptor instead.
+func (NamespaceChoice) EnumDescriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{9}
+}
+
 type CertificateState int32
 
 const (
@@ -627,11 +680,11 @@ func (x CertificateState) String() string {
 }
 
 func (CertificateState) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[9].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[10].Descriptor()
 }
 
 func (CertificateState) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[9]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[10]
 }
 
 func (x CertificateState) Number() protoreflect.EnumNumber {
@@ -640,7 +693,7 @@ func (x CertificateState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CertificateState.Descriptor instead.
 func (CertificateState) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{9}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{10}
 }
 
 type UpdateKeyring_Change int32
@@ -690,11 +743,11 @@ func (x UpdateKeyring_Change) String() string {
 }
 
 func (UpdateKeyring_Change) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[10].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[11].Descriptor()
 }
 
 func (UpdateKeyring_Change) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[10]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[11]
 }
 
 func (x UpdateKeyring_Change) Number() protoreflect.EnumNumber {
@@ -746,11 +799,11 @@ func (x PodObservation_Kind) String() string {
 }
 
 func (PodObservation_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[11].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[12].Descriptor()
 }
 
 func (PodObservation_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[11]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[12]
 }
 
 func (x PodObservation_Kind) Number() protoreflect.EnumNumber {
@@ -809,11 +862,11 @@ func (x Observation_Kind) String() string {
 }
 
 func (Observation_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[12].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[13].Descriptor()
 }
 
 func (Observation_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[12]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[13]
 }
 
 func (x Observation_Kind) Number() protoreflect.EnumNumber {
@@ -864,11 +917,11 @@ func (x PauseTarget_Scope) String() string {
 }
 
 func (PauseTarget_Scope) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[13].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[14].Descriptor()
 }
 
 func (PauseTarget_Scope) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[13]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[14]
 }
 
 func (x PauseTarget_Scope) Number() protoreflect.EnumNumber {
@@ -918,11 +971,11 @@ func (x Pause_Cause) String() string {
 }
 
 func (Pause_Cause) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[14].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[15].Descriptor()
 }
 
 func (Pause_Cause) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[14]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[15]
 }
 
 func (x Pause_Cause) Number() protoreflect.EnumNumber {
@@ -985,11 +1038,11 @@ func (x Pause_Block) String() string {
 }
 
 func (Pause_Block) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[15].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[16].Descriptor()
 }
 
 func (Pause_Block) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[15]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[16]
 }
 
 func (x Pause_Block) Number() protoreflect.EnumNumber {
@@ -1040,11 +1093,11 @@ func (x PoolPod_State) String() string {
 }
 
 func (PoolPod_State) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[16].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[17].Descriptor()
 }
 
 func (PoolPod_State) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[16]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[17]
 }
 
 func (x PoolPod_State) Number() protoreflect.EnumNumber {
@@ -1092,11 +1145,11 @@ func (x PoolPod_Work) String() string {
 }
 
 func (PoolPod_Work) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[17].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[18].Descriptor()
 }
 
 func (PoolPod_Work) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[17]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[18]
 }
 
 func (x PoolPod_Work) Number() protoreflect.EnumNumber {
@@ -1159,11 +1212,11 @@ func (x Proof_Kind) String() string {
 }
 
 func (Proof_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[18].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[19].Descriptor()
 }
 
 func (Proof_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[18]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[19]
 }
 
 func (x Proof_Kind) Number() protoreflect.EnumNumber {
@@ -1211,11 +1264,11 @@ func (x Proof_Check) String() string {
 }
 
 func (Proof_Check) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[19].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[20].Descriptor()
 }
 
 func (Proof_Check) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[19]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[20]
 }
 
 func (x Proof_Check) Number() protoreflect.EnumNumber {
@@ -1272,11 +1325,11 @@ func (x StakeChange_State) String() string {
 }
 
 func (StakeChange_State) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[20].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[21].Descriptor()
 }
 
 func (StakeChange_State) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[20]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[21]
 }
 
 func (x StakeChange_State) Number() protoreflect.EnumNumber {
@@ -1330,11 +1383,11 @@ func (x StakeOperation_Kind) String() string {
 }
 
 func (StakeOperation_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[21].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[22].Descriptor()
 }
 
 func (StakeOperation_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[21]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[22]
 }
 
 func (x StakeOperation_Kind) Number() protoreflect.EnumNumber {
@@ -1388,11 +1441,11 @@ func (x ActOnCloud_Action) String() string {
 }
 
 func (ActOnCloud_Action) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[22].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[23].Descriptor()
 }
 
 func (ActOnCloud_Action) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[22]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[23]
 }
 
 func (x ActOnCloud_Action) Number() protoreflect.EnumNumber {
@@ -1401,7 +1454,7 @@ func (x ActOnCloud_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ActOnCloud_Action.Descriptor instead.
 func (ActOnCloud_Action) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{176, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{177, 0}
 }
 
 type CertificateObservation_Kind int32
@@ -1471,11 +1524,11 @@ func (x CertificateObservation_Kind) String() string {
 }
 
 func (CertificateObservation_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[23].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[24].Descriptor()
 }
 
 func (CertificateObservation_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[23]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[24]
 }
 
 func (x CertificateObservation_Kind) Number() protoreflect.EnumNumber {
@@ -1484,7 +1537,7 @@ func (x CertificateObservation_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CertificateObservation_Kind.Descriptor instead.
 func (CertificateObservation_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{181, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{182, 0}
 }
 
 // Batch is one Raft log entry. It has the commands that were waiting at the same time. Each command
@@ -15479,9 +15532,12 @@ type LogicalCloud struct {
 	SinceMs uint64 `protobuf:"varint,25,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
 	// It is set from a restore that would have undone a revocation until the next instantiate, update
 	// or terminate. During that time no removal deletes the namespace.
-	Disputed      *DisputedCloud `protobuf:"bytes,26,opt,name=disputed,proto3" json:"disputed,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Disputed *DisputedCloud `protobuf:"bytes,26,opt,name=disputed,proto3" json:"disputed,omitempty"`
+	// It is absent in a cloud from below level 14 until a limited caller touches that cloud. Such a
+	// cloud may use any namespace.
+	NamespaceGrants *NamespaceGrants `protobuf:"bytes,27,opt,name=namespace_grants,json=namespaceGrants,proto3" json:"namespace_grants,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *LogicalCloud) Reset() {
@@ -15675,6 +15731,69 @@ func (x *LogicalCloud) GetDisputed() *DisputedCloud {
 	return nil
 }
 
+func (x *LogicalCloud) GetNamespaceGrants() *NamespaceGrants {
+	if x != nil {
+		return x.NamespaceGrants
+	}
+	return nil
+}
+
+// NamespaceGrants says where a cloud may use a namespace that Keysteward did not create for the
+// cloud's project (fsm/cloud_namespace.go).
+type NamespaceGrants struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The cloud was created with NAMESPACE_CHOICE_FREE.
+	ChosenFreely bool `protobuf:"varint,1,opt,name=chosen_freely,json=chosenFreely,proto3" json:"chosen_freely,omitempty"`
+	// Each entry is PROVIDER/CLUSTER.
+	Clusters      []string `protobuf:"bytes,2,rep,name=clusters,proto3" json:"clusters,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NamespaceGrants) Reset() {
+	*x = NamespaceGrants{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NamespaceGrants) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NamespaceGrants) ProtoMessage() {}
+
+func (x *NamespaceGrants) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NamespaceGrants.ProtoReflect.Descriptor instead.
+func (*NamespaceGrants) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{153}
+}
+
+func (x *NamespaceGrants) GetChosenFreely() bool {
+	if x != nil {
+		return x.ChosenFreely
+	}
+	return false
+}
+
+func (x *NamespaceGrants) GetClusters() []string {
+	if x != nil {
+		return x.Clusters
+	}
+	return nil
+}
+
 // DisputedCloud says what a restore has not taken from the backup's version of a cloud.
 type DisputedCloud struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -15686,7 +15805,7 @@ type DisputedCloud struct {
 
 func (x *DisputedCloud) Reset() {
 	*x = DisputedCloud{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15698,7 +15817,7 @@ func (x *DisputedCloud) String() string {
 func (*DisputedCloud) ProtoMessage() {}
 
 func (x *DisputedCloud) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15711,7 +15830,7 @@ func (x *DisputedCloud) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisputedCloud.ProtoReflect.Descriptor instead.
 func (*DisputedCloud) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{153}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *DisputedCloud) GetWithheld() []string {
@@ -15736,7 +15855,7 @@ type CloudPlan struct {
 
 func (x *CloudPlan) Reset() {
 	*x = CloudPlan{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[154]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15748,7 +15867,7 @@ func (x *CloudPlan) String() string {
 func (*CloudPlan) ProtoMessage() {}
 
 func (x *CloudPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[154]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15761,7 +15880,7 @@ func (x *CloudPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudPlan.ProtoReflect.Descriptor instead.
 func (*CloudPlan) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{154}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *CloudPlan) GetRevision() uint64 {
@@ -15817,7 +15936,7 @@ type CloudSettings struct {
 
 func (x *CloudSettings) Reset() {
 	*x = CloudSettings{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[155]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15829,7 +15948,7 @@ func (x *CloudSettings) String() string {
 func (*CloudSettings) ProtoMessage() {}
 
 func (x *CloudSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[155]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15842,7 +15961,7 @@ func (x *CloudSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudSettings.ProtoReflect.Descriptor instead.
 func (*CloudSettings) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{155}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *CloudSettings) GetLabels() map[string]string {
@@ -15914,7 +16033,7 @@ type CloudUser struct {
 
 func (x *CloudUser) Reset() {
 	*x = CloudUser{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[156]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15926,7 +16045,7 @@ func (x *CloudUser) String() string {
 func (*CloudUser) ProtoMessage() {}
 
 func (x *CloudUser) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[156]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15939,7 +16058,7 @@ func (x *CloudUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudUser.ProtoReflect.Descriptor instead.
 func (*CloudUser) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{156}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *CloudUser) GetName() string {
@@ -15973,7 +16092,7 @@ type Identities struct {
 
 func (x *Identities) Reset() {
 	*x = Identities{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[157]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15985,7 +16104,7 @@ func (x *Identities) String() string {
 func (*Identities) ProtoMessage() {}
 
 func (x *Identities) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[157]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15998,7 +16117,7 @@ func (x *Identities) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Identities.ProtoReflect.Descriptor instead.
 func (*Identities) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{157}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *Identities) GetUsers() map[string]*Identity {
@@ -16023,7 +16142,7 @@ type Identity struct {
 
 func (x *Identity) Reset() {
 	*x = Identity{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[158]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16035,7 +16154,7 @@ func (x *Identity) String() string {
 func (*Identity) ProtoMessage() {}
 
 func (x *Identity) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[158]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16048,7 +16167,7 @@ func (x *Identity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Identity.ProtoReflect.Descriptor instead.
 func (*Identity) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{158}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *Identity) GetEmail() string {
@@ -16096,7 +16215,7 @@ type Suspension struct {
 
 func (x *Suspension) Reset() {
 	*x = Suspension{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[159]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16108,7 +16227,7 @@ func (x *Suspension) String() string {
 func (*Suspension) ProtoMessage() {}
 
 func (x *Suspension) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[159]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16121,7 +16240,7 @@ func (x *Suspension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspension.ProtoReflect.Descriptor instead.
 func (*Suspension) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{159}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *Suspension) GetEmail() string {
@@ -16181,7 +16300,7 @@ type PersonMark struct {
 
 func (x *PersonMark) Reset() {
 	*x = PersonMark{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[160]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16193,7 +16312,7 @@ func (x *PersonMark) String() string {
 func (*PersonMark) ProtoMessage() {}
 
 func (x *PersonMark) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[160]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16206,7 +16325,7 @@ func (x *PersonMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PersonMark.ProtoReflect.Descriptor instead.
 func (*PersonMark) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{160}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *PersonMark) GetEmail() string {
@@ -16253,7 +16372,7 @@ type SetSuspension struct {
 
 func (x *SetSuspension) Reset() {
 	*x = SetSuspension{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[161]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16265,7 +16384,7 @@ func (x *SetSuspension) String() string {
 func (*SetSuspension) ProtoMessage() {}
 
 func (x *SetSuspension) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[161]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16278,7 +16397,7 @@ func (x *SetSuspension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSuspension.ProtoReflect.Descriptor instead.
 func (*SetSuspension) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{161}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *SetSuspension) GetEmail() string {
@@ -16329,7 +16448,7 @@ type UserKey struct {
 
 func (x *UserKey) Reset() {
 	*x = UserKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[162]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16341,7 +16460,7 @@ func (x *UserKey) String() string {
 func (*UserKey) ProtoMessage() {}
 
 func (x *UserKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[162]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16354,7 +16473,7 @@ func (x *UserKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserKey.ProtoReflect.Descriptor instead.
 func (*UserKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{162}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *UserKey) GetProject() string {
@@ -16398,7 +16517,7 @@ type ClusterRoleGrant struct {
 
 func (x *ClusterRoleGrant) Reset() {
 	*x = ClusterRoleGrant{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[163]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16410,7 +16529,7 @@ func (x *ClusterRoleGrant) String() string {
 func (*ClusterRoleGrant) ProtoMessage() {}
 
 func (x *ClusterRoleGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[163]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16423,7 +16542,7 @@ func (x *ClusterRoleGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRoleGrant.ProtoReflect.Descriptor instead.
 func (*ClusterRoleGrant) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{163}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *ClusterRoleGrant) GetName() string {
@@ -16463,7 +16582,7 @@ type CloudKey struct {
 
 func (x *CloudKey) Reset() {
 	*x = CloudKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[164]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16475,7 +16594,7 @@ func (x *CloudKey) String() string {
 func (*CloudKey) ProtoMessage() {}
 
 func (x *CloudKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[164]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16488,7 +16607,7 @@ func (x *CloudKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudKey.ProtoReflect.Descriptor instead.
 func (*CloudKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{164}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *CloudKey) GetSealed() []byte {
@@ -16532,7 +16651,7 @@ type CloudAction struct {
 
 func (x *CloudAction) Reset() {
 	*x = CloudAction{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[165]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16544,7 +16663,7 @@ func (x *CloudAction) String() string {
 func (*CloudAction) ProtoMessage() {}
 
 func (x *CloudAction) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[165]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16557,7 +16676,7 @@ func (x *CloudAction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudAction.ProtoReflect.Descriptor instead.
 func (*CloudAction) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{165}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *CloudAction) GetAction() string {
@@ -16609,7 +16728,7 @@ type ClusterReference struct {
 
 func (x *ClusterReference) Reset() {
 	*x = ClusterReference{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[166]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16621,7 +16740,7 @@ func (x *ClusterReference) String() string {
 func (*ClusterReference) ProtoMessage() {}
 
 func (x *ClusterReference) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[166]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16634,7 +16753,7 @@ func (x *ClusterReference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterReference.ProtoReflect.Descriptor instead.
 func (*ClusterReference) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{166}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *ClusterReference) GetProject() string {
@@ -16700,7 +16819,7 @@ type UserPermission struct {
 
 func (x *UserPermission) Reset() {
 	*x = UserPermission{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[167]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16712,7 +16831,7 @@ func (x *UserPermission) String() string {
 func (*UserPermission) ProtoMessage() {}
 
 func (x *UserPermission) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[167]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16725,7 +16844,7 @@ func (x *UserPermission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserPermission.ProtoReflect.Descriptor instead.
 func (*UserPermission) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{167}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *UserPermission) GetProject() string {
@@ -16811,7 +16930,7 @@ type ClusterQuota struct {
 
 func (x *ClusterQuota) Reset() {
 	*x = ClusterQuota{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[168]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16823,7 +16942,7 @@ func (x *ClusterQuota) String() string {
 func (*ClusterQuota) ProtoMessage() {}
 
 func (x *ClusterQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[168]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16836,7 +16955,7 @@ func (x *ClusterQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterQuota.ProtoReflect.Descriptor instead.
 func (*ClusterQuota) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{168}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *ClusterQuota) GetProject() string {
@@ -16880,7 +16999,7 @@ type KeyValues struct {
 
 func (x *KeyValues) Reset() {
 	*x = KeyValues{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[169]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16892,7 +17011,7 @@ func (x *KeyValues) String() string {
 func (*KeyValues) ProtoMessage() {}
 
 func (x *KeyValues) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[169]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16905,7 +17024,7 @@ func (x *KeyValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyValues.ProtoReflect.Descriptor instead.
 func (*KeyValues) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{169}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *KeyValues) GetProject() string {
@@ -16948,7 +17067,7 @@ type ClusterLabel struct {
 
 func (x *ClusterLabel) Reset() {
 	*x = ClusterLabel{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[170]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16960,7 +17079,7 @@ func (x *ClusterLabel) String() string {
 func (*ClusterLabel) ProtoMessage() {}
 
 func (x *ClusterLabel) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[170]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16973,7 +17092,7 @@ func (x *ClusterLabel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterLabel.ProtoReflect.Descriptor instead.
 func (*ClusterLabel) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{170}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *ClusterLabel) GetProvider() string {
@@ -17010,7 +17129,7 @@ type ClusterKeyValues struct {
 
 func (x *ClusterKeyValues) Reset() {
 	*x = ClusterKeyValues{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[171]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17022,7 +17141,7 @@ func (x *ClusterKeyValues) String() string {
 func (*ClusterKeyValues) ProtoMessage() {}
 
 func (x *ClusterKeyValues) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[171]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17035,7 +17154,7 @@ func (x *ClusterKeyValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterKeyValues.ProtoReflect.Descriptor instead.
 func (*ClusterKeyValues) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{171}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *ClusterKeyValues) GetProvider() string {
@@ -17083,7 +17202,7 @@ type Controller struct {
 
 func (x *Controller) Reset() {
 	*x = Controller{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[172]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17095,7 +17214,7 @@ func (x *Controller) String() string {
 func (*Controller) ProtoMessage() {}
 
 func (x *Controller) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[172]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17108,7 +17227,7 @@ func (x *Controller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Controller.ProtoReflect.Descriptor instead.
 func (*Controller) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{172}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *Controller) GetCollection() string {
@@ -17204,7 +17323,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[173]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17216,7 +17335,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[173]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17229,7 +17348,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{173}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *Certificate) GetProject() string {
@@ -17424,16 +17543,17 @@ func (x *Certificate) GetRemarks() []string {
 // PutObject creates an object, or replaces the fields that an operator sets. Its value is
 // the stored Object.
 type PutObject struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Object        *Object                `protobuf:"bytes,1,opt,name=object,proto3" json:"object,omitempty"`
-	Replace       bool                   `protobuf:"varint,2,opt,name=replace,proto3" json:"replace,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Object          *Object                `protobuf:"bytes,1,opt,name=object,proto3" json:"object,omitempty"`
+	Replace         bool                   `protobuf:"varint,2,opt,name=replace,proto3" json:"replace,omitempty"`
+	NamespaceChoice NamespaceChoice        `protobuf:"varint,3,opt,name=namespace_choice,json=namespaceChoice,proto3,enum=keysteward.fsm.v1.NamespaceChoice" json:"namespace_choice,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *PutObject) Reset() {
 	*x = PutObject{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[174]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17445,7 +17565,7 @@ func (x *PutObject) String() string {
 func (*PutObject) ProtoMessage() {}
 
 func (x *PutObject) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[174]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17458,7 +17578,7 @@ func (x *PutObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutObject.ProtoReflect.Descriptor instead.
 func (*PutObject) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{174}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *PutObject) GetObject() *Object {
@@ -17475,6 +17595,13 @@ func (x *PutObject) GetReplace() bool {
 	return false
 }
 
+func (x *PutObject) GetNamespaceChoice() NamespaceChoice {
+	if x != nil {
+		return x.NamespaceChoice
+	}
+	return NamespaceChoice_NAMESPACE_CHOICE_UNSPECIFIED
+}
+
 // DeleteObject deletes the object with these names. For a logical cloud or a Kubernetes cluster, it
 // also deletes the objects that belong to it.
 type DeleteObject struct {
@@ -17486,7 +17613,7 @@ type DeleteObject struct {
 
 func (x *DeleteObject) Reset() {
 	*x = DeleteObject{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[175]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17498,7 +17625,7 @@ func (x *DeleteObject) String() string {
 func (*DeleteObject) ProtoMessage() {}
 
 func (x *DeleteObject) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[175]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17511,7 +17638,7 @@ func (x *DeleteObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObject.ProtoReflect.Descriptor instead.
 func (*DeleteObject) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{175}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *DeleteObject) GetObject() *Object {
@@ -17531,14 +17658,17 @@ type ActOnCloud struct {
 	// certain, so it is discarded if its generation is wrong.
 	Key *InstallCloudKey `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`
 	// The namespace stays in every Kubernetes cluster that the cloud is leaving after this action.
-	KeepNamespace bool `protobuf:"varint,5,opt,name=keep_namespace,json=keepNamespace,proto3" json:"keep_namespace,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	KeepNamespace   bool            `protobuf:"varint,5,opt,name=keep_namespace,json=keepNamespace,proto3" json:"keep_namespace,omitempty"`
+	NamespaceChoice NamespaceChoice `protobuf:"varint,6,opt,name=namespace_choice,json=namespaceChoice,proto3,enum=keysteward.fsm.v1.NamespaceChoice" json:"namespace_choice,omitempty"`
+	// The cloud may use these namespaces, whoever created them. Each is PROVIDER/CLUSTER/NAMESPACE.
+	AdoptNamespaces []string `protobuf:"bytes,7,rep,name=adopt_namespaces,json=adoptNamespaces,proto3" json:"adopt_namespaces,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ActOnCloud) Reset() {
 	*x = ActOnCloud{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[176]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17550,7 +17680,7 @@ func (x *ActOnCloud) String() string {
 func (*ActOnCloud) ProtoMessage() {}
 
 func (x *ActOnCloud) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[176]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17563,7 +17693,7 @@ func (x *ActOnCloud) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActOnCloud.ProtoReflect.Descriptor instead.
 func (*ActOnCloud) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{176}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *ActOnCloud) GetProject() string {
@@ -17601,6 +17731,20 @@ func (x *ActOnCloud) GetKeepNamespace() bool {
 	return false
 }
 
+func (x *ActOnCloud) GetNamespaceChoice() NamespaceChoice {
+	if x != nil {
+		return x.NamespaceChoice
+	}
+	return NamespaceChoice_NAMESPACE_CHOICE_UNSPECIFIED
+}
+
+func (x *ActOnCloud) GetAdoptNamespaces() []string {
+	if x != nil {
+		return x.AdoptNamespaces
+	}
+	return nil
+}
+
 // InstallCloudKey stores the key of a cloud's generation, and the first certificate
 // requests.
 type InstallCloudKey struct {
@@ -17616,7 +17760,7 @@ type InstallCloudKey struct {
 
 func (x *InstallCloudKey) Reset() {
 	*x = InstallCloudKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[177]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17628,7 +17772,7 @@ func (x *InstallCloudKey) String() string {
 func (*InstallCloudKey) ProtoMessage() {}
 
 func (x *InstallCloudKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[177]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17641,7 +17785,7 @@ func (x *InstallCloudKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallCloudKey.ProtoReflect.Descriptor instead.
 func (*InstallCloudKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{177}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *InstallCloudKey) GetProject() string {
@@ -17689,7 +17833,7 @@ type RequestCertificates struct {
 
 func (x *RequestCertificates) Reset() {
 	*x = RequestCertificates{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[178]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17701,7 +17845,7 @@ func (x *RequestCertificates) String() string {
 func (*RequestCertificates) ProtoMessage() {}
 
 func (x *RequestCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[178]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17714,7 +17858,7 @@ func (x *RequestCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestCertificates.ProtoReflect.Descriptor instead.
 func (*RequestCertificates) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{178}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *RequestCertificates) GetRequests() []*CertificateRequest {
@@ -17739,7 +17883,7 @@ type CertificateRequest struct {
 
 func (x *CertificateRequest) Reset() {
 	*x = CertificateRequest{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[179]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17751,7 +17895,7 @@ func (x *CertificateRequest) String() string {
 func (*CertificateRequest) ProtoMessage() {}
 
 func (x *CertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[179]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17764,7 +17908,7 @@ func (x *CertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateRequest.ProtoReflect.Descriptor instead.
 func (*CertificateRequest) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{179}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *CertificateRequest) GetProject() string {
@@ -17819,7 +17963,7 @@ type ObserveCertificates struct {
 
 func (x *ObserveCertificates) Reset() {
 	*x = ObserveCertificates{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[180]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17831,7 +17975,7 @@ func (x *ObserveCertificates) String() string {
 func (*ObserveCertificates) ProtoMessage() {}
 
 func (x *ObserveCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[180]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17844,7 +17988,7 @@ func (x *ObserveCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveCertificates.ProtoReflect.Descriptor instead.
 func (*ObserveCertificates) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{180}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *ObserveCertificates) GetObservations() []*CertificateObservation {
@@ -17883,7 +18027,7 @@ type CertificateObservation struct {
 
 func (x *CertificateObservation) Reset() {
 	*x = CertificateObservation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[181]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17895,7 +18039,7 @@ func (x *CertificateObservation) String() string {
 func (*CertificateObservation) ProtoMessage() {}
 
 func (x *CertificateObservation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[181]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17908,7 +18052,7 @@ func (x *CertificateObservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateObservation.ProtoReflect.Descriptor instead.
 func (*CertificateObservation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{181}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *CertificateObservation) GetKind() CertificateObservation_Kind {
@@ -18039,7 +18183,7 @@ type IdentifyCluster struct {
 
 func (x *IdentifyCluster) Reset() {
 	*x = IdentifyCluster{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[182]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18051,7 +18195,7 @@ func (x *IdentifyCluster) String() string {
 func (*IdentifyCluster) ProtoMessage() {}
 
 func (x *IdentifyCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[182]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18064,7 +18208,7 @@ func (x *IdentifyCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentifyCluster.ProtoReflect.Descriptor instead.
 func (*IdentifyCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{182}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *IdentifyCluster) GetProvider() string {
@@ -18115,7 +18259,7 @@ type DiscloseKubeconfig struct {
 
 func (x *DiscloseKubeconfig) Reset() {
 	*x = DiscloseKubeconfig{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[183]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18127,7 +18271,7 @@ func (x *DiscloseKubeconfig) String() string {
 func (*DiscloseKubeconfig) ProtoMessage() {}
 
 func (x *DiscloseKubeconfig) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[183]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18140,7 +18284,7 @@ func (x *DiscloseKubeconfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscloseKubeconfig.ProtoReflect.Descriptor instead.
 func (*DiscloseKubeconfig) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{183}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *DiscloseKubeconfig) GetProject() string {
@@ -18186,7 +18330,7 @@ type AllowExits_Exit struct {
 
 func (x *AllowExits_Exit) Reset() {
 	*x = AllowExits_Exit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[184]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18198,7 +18342,7 @@ func (x *AllowExits_Exit) String() string {
 func (*AllowExits_Exit) ProtoMessage() {}
 
 func (x *AllowExits_Exit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[184]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18256,7 +18400,7 @@ type ObserveActivity_Finding struct {
 
 func (x *ObserveActivity_Finding) Reset() {
 	*x = ObserveActivity_Finding{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[185]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18268,7 +18412,7 @@ func (x *ObserveActivity_Finding) String() string {
 func (*ObserveActivity_Finding) ProtoMessage() {}
 
 func (x *ObserveActivity_Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[185]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19610,7 +19754,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\bprovider\x18\x01 \x01(\tR\bprovider\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x128\n" +
 	"\x06health\x18\x03 \x01(\v2 .keysteward.fsm.v1.ClusterHealthR\x06health\x12J\n" +
-	"\x0fuser_credential\x18\x04 \x01(\x0e2!.keysteward.fsm.v1.UserCredentialR\x0euserCredential\"\xa5\f\n" +
+	"\x0fuser_credential\x18\x04 \x01(\x0e2!.keysteward.fsm.v1.UserCredentialR\x0euserCredential\"\xfe\f\n" +
 	"\fLogicalCloud\x12\x1e\n" +
 	"\aproject\x18\x01 \x01(\tB\x04\x88\xb5\x18\tR\aproject\x12=\n" +
 	"\bmetadata\x18\x02 \x01(\v2\x1b.keysteward.fsm.v1.MetadataB\x04\x88\xb5\x18\tR\bmetadata\x12\"\n" +
@@ -19639,7 +19783,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x03key\x18\x17 \x01(\v2\x1b.keysteward.fsm.v1.CloudKeyB\x04\x88\xb5\x18\tR\x03key\x12>\n" +
 	"\aactions\x18\x18 \x03(\v2\x1e.keysteward.fsm.v1.CloudActionB\x04\x88\xb5\x18\tR\aactions\x12\x1f\n" +
 	"\bsince_ms\x18\x19 \x01(\x04B\x04\x88\xb5\x18\tR\asinceMs\x12F\n" +
-	"\bdisputed\x18\x1a \x01(\v2 .keysteward.fsm.v1.DisputedCloudB\b\x80\xb5\x18\t\x88\xb5\x18\x05R\bdisputed\x1a9\n" +
+	"\bdisputed\x18\x1a \x01(\v2 .keysteward.fsm.v1.DisputedCloudB\b\x80\xb5\x18\t\x88\xb5\x18\x05R\bdisputed\x12W\n" +
+	"\x10namespace_grants\x18\x1b \x01(\v2\".keysteward.fsm.v1.NamespaceGrantsB\b\x80\xb5\x18\x0e\x88\xb5\x18\tR\x0fnamespaceGrants\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aB\n" +
@@ -19651,7 +19796,10 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
 	"\x10AnnotationsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"1\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"f\n" +
+	"\x0fNamespaceGrants\x12-\n" +
+	"\rchosen_freely\x18\x01 \x01(\bB\b\x80\xb5\x18\x0e\x88\xb5\x18\x05R\fchosenFreely\x12$\n" +
+	"\bclusters\x18\x02 \x03(\tB\b\x80\xb5\x18\x0e\x88\xb5\x18\x04R\bclusters\"1\n" +
 	"\rDisputedCloud\x12 \n" +
 	"\bwithheld\x18\x01 \x03(\tB\x04\x80\xb5\x18\tR\bwithheld\"\xa1\x02\n" +
 	"\tCloudPlan\x12 \n" +
@@ -19831,19 +19979,22 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x10account_revision\x18) \x01(\x04R\x0faccountRevision\x12'\n" +
 	"\x0frejected_serial\x18* \x01(\tR\x0erejectedSerial\x12(\n" +
 	"\x10rejected_wall_ms\x18+ \x01(\x03R\x0erejectedWallMs\x12\x18\n" +
-	"\aremarks\x18, \x03(\tR\aremarks\"X\n" +
+	"\aremarks\x18, \x03(\tR\aremarks\"\xad\x01\n" +
 	"\tPutObject\x121\n" +
 	"\x06object\x18\x01 \x01(\v2\x19.keysteward.fsm.v1.ObjectR\x06object\x12\x18\n" +
-	"\areplace\x18\x02 \x01(\bR\areplace\"A\n" +
+	"\areplace\x18\x02 \x01(\bR\areplace\x12S\n" +
+	"\x10namespace_choice\x18\x03 \x01(\x0e2\".keysteward.fsm.v1.NamespaceChoiceB\x04\x80\xb5\x18\x0eR\x0fnamespaceChoice\"A\n" +
 	"\fDeleteObject\x121\n" +
-	"\x06object\x18\x01 \x01(\v2\x19.keysteward.fsm.v1.ObjectR\x06object\"\xef\x02\n" +
+	"\x06object\x18\x01 \x01(\v2\x19.keysteward.fsm.v1.ObjectR\x06object\"\xf5\x03\n" +
 	"\n" +
 	"ActOnCloud\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x14\n" +
 	"\x05cloud\x18\x02 \x01(\tR\x05cloud\x12<\n" +
 	"\x06action\x18\x03 \x01(\x0e2$.keysteward.fsm.v1.ActOnCloud.ActionR\x06action\x124\n" +
 	"\x03key\x18\x04 \x01(\v2\".keysteward.fsm.v1.InstallCloudKeyR\x03key\x12+\n" +
-	"\x0ekeep_namespace\x18\x05 \x01(\bB\x04\x80\xb5\x18\bR\rkeepNamespace\"\x8f\x01\n" +
+	"\x0ekeep_namespace\x18\x05 \x01(\bB\x04\x80\xb5\x18\bR\rkeepNamespace\x12S\n" +
+	"\x10namespace_choice\x18\x06 \x01(\x0e2\".keysteward.fsm.v1.NamespaceChoiceB\x04\x80\xb5\x18\x0eR\x0fnamespaceChoice\x12/\n" +
+	"\x10adopt_namespaces\x18\a \x03(\tB\x04\x80\xb5\x18\x0eR\x0fadoptNamespaces\"\x8f\x01\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12ACTION_INSTANTIATE\x10\x01\x12\x11\n" +
@@ -19985,7 +20136,11 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x1eCLOUD_STATE_INSTANTIATE_FAILED\x10\x04\x12\x1b\n" +
 	"\x17CLOUD_STATE_TERMINATING\x10\x05\x12\x1a\n" +
 	"\x16CLOUD_STATE_TERMINATED\x10\x06\x12 \n" +
-	"\x1cCLOUD_STATE_TERMINATE_FAILED\x10\a*\x90\x02\n" +
+	"\x1cCLOUD_STATE_TERMINATE_FAILED\x10\a*~\n" +
+	"\x0fNamespaceChoice\x12&\n" +
+	"\x1cNAMESPACE_CHOICE_UNSPECIFIED\x10\x00\x1a\x04\x80\xb5\x18\x0e\x12\x1f\n" +
+	"\x15NAMESPACE_CHOICE_FREE\x10\x01\x1a\x04\x80\xb5\x18\x0e\x12\"\n" +
+	"\x18NAMESPACE_CHOICE_LIMITED\x10\x02\x1a\x04\x80\xb5\x18\x0e*\x90\x02\n" +
 	"\x10CertificateState\x12!\n" +
 	"\x1dCERTIFICATE_STATE_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18CERTIFICATE_STATE_WANTED\x10\x01\x12\x1f\n" +
@@ -20013,8 +20168,8 @@ func file_fsm_fsmpb_fsm_proto_rawDescGZIP() []byte {
 	return file_fsm_fsmpb_fsm_proto_rawDescData
 }
 
-var file_fsm_fsmpb_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 24)
-var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 197)
+var file_fsm_fsmpb_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 25)
+var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 198)
 var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(Side)(0),                             // 0: keysteward.fsm.v1.Side
 	(Payment)(0),                          // 1: keysteward.fsm.v1.Payment
@@ -20025,523 +20180,528 @@ var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(Verdict)(0),                          // 6: keysteward.fsm.v1.Verdict
 	(UserCredential)(0),                   // 7: keysteward.fsm.v1.UserCredential
 	(CloudState)(0),                       // 8: keysteward.fsm.v1.CloudState
-	(CertificateState)(0),                 // 9: keysteward.fsm.v1.CertificateState
-	(UpdateKeyring_Change)(0),             // 10: keysteward.fsm.v1.UpdateKeyring.Change
-	(PodObservation_Kind)(0),              // 11: keysteward.fsm.v1.PodObservation.Kind
-	(Observation_Kind)(0),                 // 12: keysteward.fsm.v1.Observation.Kind
-	(PauseTarget_Scope)(0),                // 13: keysteward.fsm.v1.PauseTarget.Scope
-	(Pause_Cause)(0),                      // 14: keysteward.fsm.v1.Pause.Cause
-	(Pause_Block)(0),                      // 15: keysteward.fsm.v1.Pause.Block
-	(PoolPod_State)(0),                    // 16: keysteward.fsm.v1.PoolPod.State
-	(PoolPod_Work)(0),                     // 17: keysteward.fsm.v1.PoolPod.Work
-	(Proof_Kind)(0),                       // 18: keysteward.fsm.v1.Proof.Kind
-	(Proof_Check)(0),                      // 19: keysteward.fsm.v1.Proof.Check
-	(StakeChange_State)(0),                // 20: keysteward.fsm.v1.StakeChange.State
-	(StakeOperation_Kind)(0),              // 21: keysteward.fsm.v1.StakeOperation.Kind
-	(ActOnCloud_Action)(0),                // 22: keysteward.fsm.v1.ActOnCloud.Action
-	(CertificateObservation_Kind)(0),      // 23: keysteward.fsm.v1.CertificateObservation.Kind
-	(*Batch)(nil),                         // 24: keysteward.fsm.v1.Batch
-	(*Command)(nil),                       // 25: keysteward.fsm.v1.Command
-	(*AllowExits)(nil),                    // 26: keysteward.fsm.v1.AllowExits
-	(*DropRejectedExit)(nil),              // 27: keysteward.fsm.v1.DropRejectedExit
-	(*PutPool)(nil),                       // 28: keysteward.fsm.v1.PutPool
-	(*DeletePool)(nil),                    // 29: keysteward.fsm.v1.DeletePool
-	(*MoveKeys)(nil),                      // 30: keysteward.fsm.v1.MoveKeys
-	(*OfferKeys)(nil),                     // 31: keysteward.fsm.v1.OfferKeys
-	(*RegisterOffers)(nil),                // 32: keysteward.fsm.v1.RegisterOffers
-	(*ObserveOffers)(nil),                 // 33: keysteward.fsm.v1.ObserveOffers
-	(*ApproveDeposit)(nil),                // 34: keysteward.fsm.v1.ApproveDeposit
-	(*SetPoolPod)(nil),                    // 35: keysteward.fsm.v1.SetPoolPod
-	(*AllocateToSigner)(nil),              // 36: keysteward.fsm.v1.AllocateToSigner
-	(*DecideSignatures)(nil),              // 37: keysteward.fsm.v1.DecideSignatures
-	(*Network)(nil),                       // 38: keysteward.fsm.v1.Network
-	(*ObserveGenesis)(nil),                // 39: keysteward.fsm.v1.ObserveGenesis
-	(*SetNetwork)(nil),                    // 40: keysteward.fsm.v1.SetNetwork
-	(*SigningRequest)(nil),                // 41: keysteward.fsm.v1.SigningRequest
-	(*KeysOfPod)(nil),                     // 42: keysteward.fsm.v1.KeysOfPod
-	(*ConfirmChain)(nil),                  // 43: keysteward.fsm.v1.ConfirmChain
-	(*ObserveJustified)(nil),              // 44: keysteward.fsm.v1.ObserveJustified
-	(*ImportHistory)(nil),                 // 45: keysteward.fsm.v1.ImportHistory
-	(*RaiseFeatureLevel)(nil),             // 46: keysteward.fsm.v1.RaiseFeatureLevel
-	(*Checkpoint)(nil),                    // 47: keysteward.fsm.v1.Checkpoint
-	(*Mark)(nil),                          // 48: keysteward.fsm.v1.Mark
-	(*Caller)(nil),                        // 49: keysteward.fsm.v1.Caller
-	(*CreateToken)(nil),                   // 50: keysteward.fsm.v1.CreateToken
-	(*RevokeToken)(nil),                   // 51: keysteward.fsm.v1.RevokeToken
-	(*ExtendTokens)(nil),                  // 52: keysteward.fsm.v1.ExtendTokens
-	(*ConfirmToken)(nil),                  // 53: keysteward.fsm.v1.ConfirmToken
-	(*RecordAct)(nil),                     // 54: keysteward.fsm.v1.RecordAct
-	(*BeginSession)(nil),                  // 55: keysteward.fsm.v1.BeginSession
-	(*Tick)(nil),                          // 56: keysteward.fsm.v1.Tick
-	(*SetMember)(nil),                     // 57: keysteward.fsm.v1.SetMember
-	(*RemoveMember)(nil),                  // 58: keysteward.fsm.v1.RemoveMember
-	(*InstallKeyring)(nil),                // 59: keysteward.fsm.v1.InstallKeyring
-	(*UpdateKeyring)(nil),                 // 60: keysteward.fsm.v1.UpdateKeyring
-	(*Reseal)(nil),                        // 61: keysteward.fsm.v1.Reseal
-	(*Resealed)(nil),                      // 62: keysteward.fsm.v1.Resealed
-	(*InstallSeed)(nil),                   // 63: keysteward.fsm.v1.InstallSeed
-	(*Allocate)(nil),                      // 64: keysteward.fsm.v1.Allocate
-	(*Release)(nil),                       // 65: keysteward.fsm.v1.Release
-	(*ObservePods)(nil),                   // 66: keysteward.fsm.v1.ObservePods
-	(*PodObservation)(nil),                // 67: keysteward.fsm.v1.PodObservation
-	(*RenewLease)(nil),                    // 68: keysteward.fsm.v1.RenewLease
-	(*GenerateKeys)(nil),                  // 69: keysteward.fsm.v1.GenerateKeys
-	(*OpenAccount)(nil),                   // 70: keysteward.fsm.v1.OpenAccount
-	(*SignDeposits)(nil),                  // 71: keysteward.fsm.v1.SignDeposits
-	(*SignedDeposit)(nil),                 // 72: keysteward.fsm.v1.SignedDeposit
-	(*ObserveDeposits)(nil),               // 73: keysteward.fsm.v1.ObserveDeposits
-	(*Observation)(nil),                   // 74: keysteward.fsm.v1.Observation
-	(*SetDepositStatus)(nil),              // 75: keysteward.fsm.v1.SetDepositStatus
-	(*SetSpareKeys)(nil),                  // 76: keysteward.fsm.v1.SetSpareKeys
-	(*StopAccount)(nil),                   // 77: keysteward.fsm.v1.StopAccount
-	(*ResumeDeposits)(nil),                // 78: keysteward.fsm.v1.ResumeDeposits
-	(*AdvanceNonce)(nil),                  // 79: keysteward.fsm.v1.AdvanceNonce
-	(*ReplaceDeposit)(nil),                // 80: keysteward.fsm.v1.ReplaceDeposit
-	(*ImportKeys)(nil),                    // 81: keysteward.fsm.v1.ImportKeys
-	(*ImportedKey)(nil),                   // 82: keysteward.fsm.v1.ImportedKey
-	(*ConfirmStopped)(nil),                // 83: keysteward.fsm.v1.ConfirmStopped
-	(*ObserveActivity)(nil),               // 84: keysteward.fsm.v1.ObserveActivity
-	(*PauseTarget)(nil),                   // 85: keysteward.fsm.v1.PauseTarget
-	(*Pause)(nil),                         // 86: keysteward.fsm.v1.Pause
-	(*PauseSigning)(nil),                  // 87: keysteward.fsm.v1.PauseSigning
-	(*ResumeSigning)(nil),                 // 88: keysteward.fsm.v1.ResumeSigning
-	(*ObserveImports)(nil),                // 89: keysteward.fsm.v1.ObserveImports
-	(*WaiveDeposit)(nil),                  // 90: keysteward.fsm.v1.WaiveDeposit
-	(*ExportKeys)(nil),                    // 91: keysteward.fsm.v1.ExportKeys
-	(*EraseKeys)(nil),                     // 92: keysteward.fsm.v1.EraseKeys
-	(*Erasure)(nil),                       // 93: keysteward.fsm.v1.Erasure
-	(*UndoneImport)(nil),                  // 94: keysteward.fsm.v1.UndoneImport
-	(*UnretireKey)(nil),                   // 95: keysteward.fsm.v1.UnretireKey
-	(*RetireKeys)(nil),                    // 96: keysteward.fsm.v1.RetireKeys
-	(*ObserveValidators)(nil),             // 97: keysteward.fsm.v1.ObserveValidators
-	(*Validator)(nil),                     // 98: keysteward.fsm.v1.Validator
-	(*AdoptKeys)(nil),                     // 99: keysteward.fsm.v1.AdoptKeys
-	(*FoundKey)(nil),                      // 100: keysteward.fsm.v1.FoundKey
-	(*AdoptMoreKeys)(nil),                 // 101: keysteward.fsm.v1.AdoptMoreKeys
-	(*StageRestore)(nil),                  // 102: keysteward.fsm.v1.StageRestore
-	(*AbandonRestore)(nil),                // 103: keysteward.fsm.v1.AbandonRestore
-	(*FinishRestore)(nil),                 // 104: keysteward.fsm.v1.FinishRestore
-	(*ConfirmRestore)(nil),                // 105: keysteward.fsm.v1.ConfirmRestore
-	(*SettleAccount)(nil),                 // 106: keysteward.fsm.v1.SettleAccount
-	(*SeeFinal)(nil),                      // 107: keysteward.fsm.v1.SeeFinal
-	(*Record)(nil),                        // 108: keysteward.fsm.v1.Record
-	(*Header)(nil),                        // 109: keysteward.fsm.v1.Header
-	(*Trailer)(nil),                       // 110: keysteward.fsm.v1.Trailer
-	(*Meta)(nil),                          // 111: keysteward.fsm.v1.Meta
-	(*Offers)(nil),                        // 112: keysteward.fsm.v1.Offers
-	(*Pool)(nil),                          // 113: keysteward.fsm.v1.Pool
-	(*DisputedPool)(nil),                  // 114: keysteward.fsm.v1.DisputedPool
-	(*LastMove)(nil),                      // 115: keysteward.fsm.v1.LastMove
-	(*LostKeys)(nil),                      // 116: keysteward.fsm.v1.LostKeys
-	(*ClearLostKeys)(nil),                 // 117: keysteward.fsm.v1.ClearLostKeys
-	(*CountedExit)(nil),                   // 118: keysteward.fsm.v1.CountedExit
-	(*SubmittedExit)(nil),                 // 119: keysteward.fsm.v1.SubmittedExit
-	(*ObservedCredentials)(nil),           // 120: keysteward.fsm.v1.ObservedCredentials
-	(*PoolSettings)(nil),                  // 121: keysteward.fsm.v1.PoolSettings
-	(*Bidding)(nil),                       // 122: keysteward.fsm.v1.Bidding
-	(*Builder)(nil),                       // 123: keysteward.fsm.v1.Builder
-	(*DepositTerms)(nil),                  // 124: keysteward.fsm.v1.DepositTerms
-	(*Offer)(nil),                         // 125: keysteward.fsm.v1.Offer
-	(*PoolPod)(nil),                       // 126: keysteward.fsm.v1.PoolPod
-	(*Restore)(nil),                       // 127: keysteward.fsm.v1.Restore
-	(*Choice)(nil),                        // 128: keysteward.fsm.v1.Choice
-	(*IndexRange)(nil),                    // 129: keysteward.fsm.v1.IndexRange
-	(*AllowReplacements)(nil),             // 130: keysteward.fsm.v1.AllowReplacements
-	(*Staging)(nil),                       // 131: keysteward.fsm.v1.Staging
-	(*Staged)(nil),                        // 132: keysteward.fsm.v1.Staged
-	(*SealState)(nil),                     // 133: keysteward.fsm.v1.SealState
-	(*DataKeyUse)(nil),                    // 134: keysteward.fsm.v1.DataKeyUse
-	(*SeedSearch)(nil),                    // 135: keysteward.fsm.v1.SeedSearch
-	(*FinalBlock)(nil),                    // 136: keysteward.fsm.v1.FinalBlock
-	(*Stake)(nil),                         // 137: keysteward.fsm.v1.Stake
-	(*Member)(nil),                        // 138: keysteward.fsm.v1.Member
-	(*KeyEncryptionKey)(nil),              // 139: keysteward.fsm.v1.KeyEncryptionKey
-	(*Secret)(nil),                        // 140: keysteward.fsm.v1.Secret
-	(*Token)(nil),                         // 141: keysteward.fsm.v1.Token
-	(*Pod)(nil),                           // 142: keysteward.fsm.v1.Pod
-	(*Key)(nil),                           // 143: keysteward.fsm.v1.Key
-	(*Request)(nil),                       // 144: keysteward.fsm.v1.Request
-	(*Proof)(nil),                         // 145: keysteward.fsm.v1.Proof
-	(*Allocation)(nil),                    // 146: keysteward.fsm.v1.Allocation
-	(*SigningHistory)(nil),                // 147: keysteward.fsm.v1.SigningHistory
-	(*SourceBound)(nil),                   // 148: keysteward.fsm.v1.SourceBound
-	(*SignedBlock)(nil),                   // 149: keysteward.fsm.v1.SignedBlock
-	(*SignedAttestation)(nil),             // 150: keysteward.fsm.v1.SignedAttestation
-	(*SigningRefusal)(nil),                // 151: keysteward.fsm.v1.SigningRefusal
-	(*RemotePod)(nil),                     // 152: keysteward.fsm.v1.RemotePod
-	(*Deposit)(nil),                       // 153: keysteward.fsm.v1.Deposit
-	(*Attempt)(nil),                       // 154: keysteward.fsm.v1.Attempt
-	(*Loss)(nil),                          // 155: keysteward.fsm.v1.Loss
-	(*Account)(nil),                       // 156: keysteward.fsm.v1.Account
-	(*NonceRange)(nil),                    // 157: keysteward.fsm.v1.NonceRange
-	(*Stop)(nil),                          // 158: keysteward.fsm.v1.Stop
-	(*DepositStatus)(nil),                 // 159: keysteward.fsm.v1.DepositStatus
-	(*Funds)(nil),                         // 160: keysteward.fsm.v1.Funds
-	(*Audit)(nil),                         // 161: keysteward.fsm.v1.Audit
-	(*StakeChange)(nil),                   // 162: keysteward.fsm.v1.StakeChange
-	(*PendingWithdrawals)(nil),            // 163: keysteward.fsm.v1.PendingWithdrawals
-	(*StakeOperation)(nil),                // 164: keysteward.fsm.v1.StakeOperation
-	(*PlanStakeChange)(nil),               // 165: keysteward.fsm.v1.PlanStakeChange
-	(*SignStakeChange)(nil),               // 166: keysteward.fsm.v1.SignStakeChange
-	(*FinishStakeChange)(nil),             // 167: keysteward.fsm.v1.FinishStakeChange
-	(*Metadata)(nil),                      // 168: keysteward.fsm.v1.Metadata
-	(*Object)(nil),                        // 169: keysteward.fsm.v1.Object
-	(*Project)(nil),                       // 170: keysteward.fsm.v1.Project
-	(*ClusterProvider)(nil),               // 171: keysteward.fsm.v1.ClusterProvider
-	(*Rsync)(nil),                         // 172: keysteward.fsm.v1.Rsync
-	(*KubernetesCluster)(nil),             // 173: keysteward.fsm.v1.KubernetesCluster
-	(*ClusterHealth)(nil),                 // 174: keysteward.fsm.v1.ClusterHealth
-	(*ObserveCluster)(nil),                // 175: keysteward.fsm.v1.ObserveCluster
-	(*LogicalCloud)(nil),                  // 176: keysteward.fsm.v1.LogicalCloud
-	(*DisputedCloud)(nil),                 // 177: keysteward.fsm.v1.DisputedCloud
-	(*CloudPlan)(nil),                     // 178: keysteward.fsm.v1.CloudPlan
-	(*CloudSettings)(nil),                 // 179: keysteward.fsm.v1.CloudSettings
-	(*CloudUser)(nil),                     // 180: keysteward.fsm.v1.CloudUser
-	(*Identities)(nil),                    // 181: keysteward.fsm.v1.Identities
-	(*Identity)(nil),                      // 182: keysteward.fsm.v1.Identity
-	(*Suspension)(nil),                    // 183: keysteward.fsm.v1.Suspension
-	(*PersonMark)(nil),                    // 184: keysteward.fsm.v1.PersonMark
-	(*SetSuspension)(nil),                 // 185: keysteward.fsm.v1.SetSuspension
-	(*UserKey)(nil),                       // 186: keysteward.fsm.v1.UserKey
-	(*ClusterRoleGrant)(nil),              // 187: keysteward.fsm.v1.ClusterRoleGrant
-	(*CloudKey)(nil),                      // 188: keysteward.fsm.v1.CloudKey
-	(*CloudAction)(nil),                   // 189: keysteward.fsm.v1.CloudAction
-	(*ClusterReference)(nil),              // 190: keysteward.fsm.v1.ClusterReference
-	(*UserPermission)(nil),                // 191: keysteward.fsm.v1.UserPermission
-	(*ClusterQuota)(nil),                  // 192: keysteward.fsm.v1.ClusterQuota
-	(*KeyValues)(nil),                     // 193: keysteward.fsm.v1.KeyValues
-	(*ClusterLabel)(nil),                  // 194: keysteward.fsm.v1.ClusterLabel
-	(*ClusterKeyValues)(nil),              // 195: keysteward.fsm.v1.ClusterKeyValues
-	(*Controller)(nil),                    // 196: keysteward.fsm.v1.Controller
-	(*Certificate)(nil),                   // 197: keysteward.fsm.v1.Certificate
-	(*PutObject)(nil),                     // 198: keysteward.fsm.v1.PutObject
-	(*DeleteObject)(nil),                  // 199: keysteward.fsm.v1.DeleteObject
-	(*ActOnCloud)(nil),                    // 200: keysteward.fsm.v1.ActOnCloud
-	(*InstallCloudKey)(nil),               // 201: keysteward.fsm.v1.InstallCloudKey
-	(*RequestCertificates)(nil),           // 202: keysteward.fsm.v1.RequestCertificates
-	(*CertificateRequest)(nil),            // 203: keysteward.fsm.v1.CertificateRequest
-	(*ObserveCertificates)(nil),           // 204: keysteward.fsm.v1.ObserveCertificates
-	(*CertificateObservation)(nil),        // 205: keysteward.fsm.v1.CertificateObservation
-	(*IdentifyCluster)(nil),               // 206: keysteward.fsm.v1.IdentifyCluster
-	(*DiscloseKubeconfig)(nil),            // 207: keysteward.fsm.v1.DiscloseKubeconfig
-	(*AllowExits_Exit)(nil),               // 208: keysteward.fsm.v1.AllowExits.Exit
-	(*ObserveActivity_Finding)(nil),       // 209: keysteward.fsm.v1.ObserveActivity.Finding
-	nil,                                   // 210: keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
-	nil,                                   // 211: keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	nil,                                   // 212: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	nil,                                   // 213: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	nil,                                   // 214: keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
-	nil,                                   // 215: keysteward.fsm.v1.CloudSettings.LabelsEntry
-	nil,                                   // 216: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	nil,                                   // 217: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	nil,                                   // 218: keysteward.fsm.v1.CloudSettings.AnnotationsEntry
-	nil,                                   // 219: keysteward.fsm.v1.Identities.UsersEntry
-	nil,                                   // 220: keysteward.fsm.v1.ClusterQuota.HardEntry
-	(*descriptorpb.FieldOptions)(nil),     // 221: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 222: google.protobuf.EnumValueOptions
+	(NamespaceChoice)(0),                  // 9: keysteward.fsm.v1.NamespaceChoice
+	(CertificateState)(0),                 // 10: keysteward.fsm.v1.CertificateState
+	(UpdateKeyring_Change)(0),             // 11: keysteward.fsm.v1.UpdateKeyring.Change
+	(PodObservation_Kind)(0),              // 12: keysteward.fsm.v1.PodObservation.Kind
+	(Observation_Kind)(0),                 // 13: keysteward.fsm.v1.Observation.Kind
+	(PauseTarget_Scope)(0),                // 14: keysteward.fsm.v1.PauseTarget.Scope
+	(Pause_Cause)(0),                      // 15: keysteward.fsm.v1.Pause.Cause
+	(Pause_Block)(0),                      // 16: keysteward.fsm.v1.Pause.Block
+	(PoolPod_State)(0),                    // 17: keysteward.fsm.v1.PoolPod.State
+	(PoolPod_Work)(0),                     // 18: keysteward.fsm.v1.PoolPod.Work
+	(Proof_Kind)(0),                       // 19: keysteward.fsm.v1.Proof.Kind
+	(Proof_Check)(0),                      // 20: keysteward.fsm.v1.Proof.Check
+	(StakeChange_State)(0),                // 21: keysteward.fsm.v1.StakeChange.State
+	(StakeOperation_Kind)(0),              // 22: keysteward.fsm.v1.StakeOperation.Kind
+	(ActOnCloud_Action)(0),                // 23: keysteward.fsm.v1.ActOnCloud.Action
+	(CertificateObservation_Kind)(0),      // 24: keysteward.fsm.v1.CertificateObservation.Kind
+	(*Batch)(nil),                         // 25: keysteward.fsm.v1.Batch
+	(*Command)(nil),                       // 26: keysteward.fsm.v1.Command
+	(*AllowExits)(nil),                    // 27: keysteward.fsm.v1.AllowExits
+	(*DropRejectedExit)(nil),              // 28: keysteward.fsm.v1.DropRejectedExit
+	(*PutPool)(nil),                       // 29: keysteward.fsm.v1.PutPool
+	(*DeletePool)(nil),                    // 30: keysteward.fsm.v1.DeletePool
+	(*MoveKeys)(nil),                      // 31: keysteward.fsm.v1.MoveKeys
+	(*OfferKeys)(nil),                     // 32: keysteward.fsm.v1.OfferKeys
+	(*RegisterOffers)(nil),                // 33: keysteward.fsm.v1.RegisterOffers
+	(*ObserveOffers)(nil),                 // 34: keysteward.fsm.v1.ObserveOffers
+	(*ApproveDeposit)(nil),                // 35: keysteward.fsm.v1.ApproveDeposit
+	(*SetPoolPod)(nil),                    // 36: keysteward.fsm.v1.SetPoolPod
+	(*AllocateToSigner)(nil),              // 37: keysteward.fsm.v1.AllocateToSigner
+	(*DecideSignatures)(nil),              // 38: keysteward.fsm.v1.DecideSignatures
+	(*Network)(nil),                       // 39: keysteward.fsm.v1.Network
+	(*ObserveGenesis)(nil),                // 40: keysteward.fsm.v1.ObserveGenesis
+	(*SetNetwork)(nil),                    // 41: keysteward.fsm.v1.SetNetwork
+	(*SigningRequest)(nil),                // 42: keysteward.fsm.v1.SigningRequest
+	(*KeysOfPod)(nil),                     // 43: keysteward.fsm.v1.KeysOfPod
+	(*ConfirmChain)(nil),                  // 44: keysteward.fsm.v1.ConfirmChain
+	(*ObserveJustified)(nil),              // 45: keysteward.fsm.v1.ObserveJustified
+	(*ImportHistory)(nil),                 // 46: keysteward.fsm.v1.ImportHistory
+	(*RaiseFeatureLevel)(nil),             // 47: keysteward.fsm.v1.RaiseFeatureLevel
+	(*Checkpoint)(nil),                    // 48: keysteward.fsm.v1.Checkpoint
+	(*Mark)(nil),                          // 49: keysteward.fsm.v1.Mark
+	(*Caller)(nil),                        // 50: keysteward.fsm.v1.Caller
+	(*CreateToken)(nil),                   // 51: keysteward.fsm.v1.CreateToken
+	(*RevokeToken)(nil),                   // 52: keysteward.fsm.v1.RevokeToken
+	(*ExtendTokens)(nil),                  // 53: keysteward.fsm.v1.ExtendTokens
+	(*ConfirmToken)(nil),                  // 54: keysteward.fsm.v1.ConfirmToken
+	(*RecordAct)(nil),                     // 55: keysteward.fsm.v1.RecordAct
+	(*BeginSession)(nil),                  // 56: keysteward.fsm.v1.BeginSession
+	(*Tick)(nil),                          // 57: keysteward.fsm.v1.Tick
+	(*SetMember)(nil),                     // 58: keysteward.fsm.v1.SetMember
+	(*RemoveMember)(nil),                  // 59: keysteward.fsm.v1.RemoveMember
+	(*InstallKeyring)(nil),                // 60: keysteward.fsm.v1.InstallKeyring
+	(*UpdateKeyring)(nil),                 // 61: keysteward.fsm.v1.UpdateKeyring
+	(*Reseal)(nil),                        // 62: keysteward.fsm.v1.Reseal
+	(*Resealed)(nil),                      // 63: keysteward.fsm.v1.Resealed
+	(*InstallSeed)(nil),                   // 64: keysteward.fsm.v1.InstallSeed
+	(*Allocate)(nil),                      // 65: keysteward.fsm.v1.Allocate
+	(*Release)(nil),                       // 66: keysteward.fsm.v1.Release
+	(*ObservePods)(nil),                   // 67: keysteward.fsm.v1.ObservePods
+	(*PodObservation)(nil),                // 68: keysteward.fsm.v1.PodObservation
+	(*RenewLease)(nil),                    // 69: keysteward.fsm.v1.RenewLease
+	(*GenerateKeys)(nil),                  // 70: keysteward.fsm.v1.GenerateKeys
+	(*OpenAccount)(nil),                   // 71: keysteward.fsm.v1.OpenAccount
+	(*SignDeposits)(nil),                  // 72: keysteward.fsm.v1.SignDeposits
+	(*SignedDeposit)(nil),                 // 73: keysteward.fsm.v1.SignedDeposit
+	(*ObserveDeposits)(nil),               // 74: keysteward.fsm.v1.ObserveDeposits
+	(*Observation)(nil),                   // 75: keysteward.fsm.v1.Observation
+	(*SetDepositStatus)(nil),              // 76: keysteward.fsm.v1.SetDepositStatus
+	(*SetSpareKeys)(nil),                  // 77: keysteward.fsm.v1.SetSpareKeys
+	(*StopAccount)(nil),                   // 78: keysteward.fsm.v1.StopAccount
+	(*ResumeDeposits)(nil),                // 79: keysteward.fsm.v1.ResumeDeposits
+	(*AdvanceNonce)(nil),                  // 80: keysteward.fsm.v1.AdvanceNonce
+	(*ReplaceDeposit)(nil),                // 81: keysteward.fsm.v1.ReplaceDeposit
+	(*ImportKeys)(nil),                    // 82: keysteward.fsm.v1.ImportKeys
+	(*ImportedKey)(nil),                   // 83: keysteward.fsm.v1.ImportedKey
+	(*ConfirmStopped)(nil),                // 84: keysteward.fsm.v1.ConfirmStopped
+	(*ObserveActivity)(nil),               // 85: keysteward.fsm.v1.ObserveActivity
+	(*PauseTarget)(nil),                   // 86: keysteward.fsm.v1.PauseTarget
+	(*Pause)(nil),                         // 87: keysteward.fsm.v1.Pause
+	(*PauseSigning)(nil),                  // 88: keysteward.fsm.v1.PauseSigning
+	(*ResumeSigning)(nil),                 // 89: keysteward.fsm.v1.ResumeSigning
+	(*ObserveImports)(nil),                // 90: keysteward.fsm.v1.ObserveImports
+	(*WaiveDeposit)(nil),                  // 91: keysteward.fsm.v1.WaiveDeposit
+	(*ExportKeys)(nil),                    // 92: keysteward.fsm.v1.ExportKeys
+	(*EraseKeys)(nil),                     // 93: keysteward.fsm.v1.EraseKeys
+	(*Erasure)(nil),                       // 94: keysteward.fsm.v1.Erasure
+	(*UndoneImport)(nil),                  // 95: keysteward.fsm.v1.UndoneImport
+	(*UnretireKey)(nil),                   // 96: keysteward.fsm.v1.UnretireKey
+	(*RetireKeys)(nil),                    // 97: keysteward.fsm.v1.RetireKeys
+	(*ObserveValidators)(nil),             // 98: keysteward.fsm.v1.ObserveValidators
+	(*Validator)(nil),                     // 99: keysteward.fsm.v1.Validator
+	(*AdoptKeys)(nil),                     // 100: keysteward.fsm.v1.AdoptKeys
+	(*FoundKey)(nil),                      // 101: keysteward.fsm.v1.FoundKey
+	(*AdoptMoreKeys)(nil),                 // 102: keysteward.fsm.v1.AdoptMoreKeys
+	(*StageRestore)(nil),                  // 103: keysteward.fsm.v1.StageRestore
+	(*AbandonRestore)(nil),                // 104: keysteward.fsm.v1.AbandonRestore
+	(*FinishRestore)(nil),                 // 105: keysteward.fsm.v1.FinishRestore
+	(*ConfirmRestore)(nil),                // 106: keysteward.fsm.v1.ConfirmRestore
+	(*SettleAccount)(nil),                 // 107: keysteward.fsm.v1.SettleAccount
+	(*SeeFinal)(nil),                      // 108: keysteward.fsm.v1.SeeFinal
+	(*Record)(nil),                        // 109: keysteward.fsm.v1.Record
+	(*Header)(nil),                        // 110: keysteward.fsm.v1.Header
+	(*Trailer)(nil),                       // 111: keysteward.fsm.v1.Trailer
+	(*Meta)(nil),                          // 112: keysteward.fsm.v1.Meta
+	(*Offers)(nil),                        // 113: keysteward.fsm.v1.Offers
+	(*Pool)(nil),                          // 114: keysteward.fsm.v1.Pool
+	(*DisputedPool)(nil),                  // 115: keysteward.fsm.v1.DisputedPool
+	(*LastMove)(nil),                      // 116: keysteward.fsm.v1.LastMove
+	(*LostKeys)(nil),                      // 117: keysteward.fsm.v1.LostKeys
+	(*ClearLostKeys)(nil),                 // 118: keysteward.fsm.v1.ClearLostKeys
+	(*CountedExit)(nil),                   // 119: keysteward.fsm.v1.CountedExit
+	(*SubmittedExit)(nil),                 // 120: keysteward.fsm.v1.SubmittedExit
+	(*ObservedCredentials)(nil),           // 121: keysteward.fsm.v1.ObservedCredentials
+	(*PoolSettings)(nil),                  // 122: keysteward.fsm.v1.PoolSettings
+	(*Bidding)(nil),                       // 123: keysteward.fsm.v1.Bidding
+	(*Builder)(nil),                       // 124: keysteward.fsm.v1.Builder
+	(*DepositTerms)(nil),                  // 125: keysteward.fsm.v1.DepositTerms
+	(*Offer)(nil),                         // 126: keysteward.fsm.v1.Offer
+	(*PoolPod)(nil),                       // 127: keysteward.fsm.v1.PoolPod
+	(*Restore)(nil),                       // 128: keysteward.fsm.v1.Restore
+	(*Choice)(nil),                        // 129: keysteward.fsm.v1.Choice
+	(*IndexRange)(nil),                    // 130: keysteward.fsm.v1.IndexRange
+	(*AllowReplacements)(nil),             // 131: keysteward.fsm.v1.AllowReplacements
+	(*Staging)(nil),                       // 132: keysteward.fsm.v1.Staging
+	(*Staged)(nil),                        // 133: keysteward.fsm.v1.Staged
+	(*SealState)(nil),                     // 134: keysteward.fsm.v1.SealState
+	(*DataKeyUse)(nil),                    // 135: keysteward.fsm.v1.DataKeyUse
+	(*SeedSearch)(nil),                    // 136: keysteward.fsm.v1.SeedSearch
+	(*FinalBlock)(nil),                    // 137: keysteward.fsm.v1.FinalBlock
+	(*Stake)(nil),                         // 138: keysteward.fsm.v1.Stake
+	(*Member)(nil),                        // 139: keysteward.fsm.v1.Member
+	(*KeyEncryptionKey)(nil),              // 140: keysteward.fsm.v1.KeyEncryptionKey
+	(*Secret)(nil),                        // 141: keysteward.fsm.v1.Secret
+	(*Token)(nil),                         // 142: keysteward.fsm.v1.Token
+	(*Pod)(nil),                           // 143: keysteward.fsm.v1.Pod
+	(*Key)(nil),                           // 144: keysteward.fsm.v1.Key
+	(*Request)(nil),                       // 145: keysteward.fsm.v1.Request
+	(*Proof)(nil),                         // 146: keysteward.fsm.v1.Proof
+	(*Allocation)(nil),                    // 147: keysteward.fsm.v1.Allocation
+	(*SigningHistory)(nil),                // 148: keysteward.fsm.v1.SigningHistory
+	(*SourceBound)(nil),                   // 149: keysteward.fsm.v1.SourceBound
+	(*SignedBlock)(nil),                   // 150: keysteward.fsm.v1.SignedBlock
+	(*SignedAttestation)(nil),             // 151: keysteward.fsm.v1.SignedAttestation
+	(*SigningRefusal)(nil),                // 152: keysteward.fsm.v1.SigningRefusal
+	(*RemotePod)(nil),                     // 153: keysteward.fsm.v1.RemotePod
+	(*Deposit)(nil),                       // 154: keysteward.fsm.v1.Deposit
+	(*Attempt)(nil),                       // 155: keysteward.fsm.v1.Attempt
+	(*Loss)(nil),                          // 156: keysteward.fsm.v1.Loss
+	(*Account)(nil),                       // 157: keysteward.fsm.v1.Account
+	(*NonceRange)(nil),                    // 158: keysteward.fsm.v1.NonceRange
+	(*Stop)(nil),                          // 159: keysteward.fsm.v1.Stop
+	(*DepositStatus)(nil),                 // 160: keysteward.fsm.v1.DepositStatus
+	(*Funds)(nil),                         // 161: keysteward.fsm.v1.Funds
+	(*Audit)(nil),                         // 162: keysteward.fsm.v1.Audit
+	(*StakeChange)(nil),                   // 163: keysteward.fsm.v1.StakeChange
+	(*PendingWithdrawals)(nil),            // 164: keysteward.fsm.v1.PendingWithdrawals
+	(*StakeOperation)(nil),                // 165: keysteward.fsm.v1.StakeOperation
+	(*PlanStakeChange)(nil),               // 166: keysteward.fsm.v1.PlanStakeChange
+	(*SignStakeChange)(nil),               // 167: keysteward.fsm.v1.SignStakeChange
+	(*FinishStakeChange)(nil),             // 168: keysteward.fsm.v1.FinishStakeChange
+	(*Metadata)(nil),                      // 169: keysteward.fsm.v1.Metadata
+	(*Object)(nil),                        // 170: keysteward.fsm.v1.Object
+	(*Project)(nil),                       // 171: keysteward.fsm.v1.Project
+	(*ClusterProvider)(nil),               // 172: keysteward.fsm.v1.ClusterProvider
+	(*Rsync)(nil),                         // 173: keysteward.fsm.v1.Rsync
+	(*KubernetesCluster)(nil),             // 174: keysteward.fsm.v1.KubernetesCluster
+	(*ClusterHealth)(nil),                 // 175: keysteward.fsm.v1.ClusterHealth
+	(*ObserveCluster)(nil),                // 176: keysteward.fsm.v1.ObserveCluster
+	(*LogicalCloud)(nil),                  // 177: keysteward.fsm.v1.LogicalCloud
+	(*NamespaceGrants)(nil),               // 178: keysteward.fsm.v1.NamespaceGrants
+	(*DisputedCloud)(nil),                 // 179: keysteward.fsm.v1.DisputedCloud
+	(*CloudPlan)(nil),                     // 180: keysteward.fsm.v1.CloudPlan
+	(*CloudSettings)(nil),                 // 181: keysteward.fsm.v1.CloudSettings
+	(*CloudUser)(nil),                     // 182: keysteward.fsm.v1.CloudUser
+	(*Identities)(nil),                    // 183: keysteward.fsm.v1.Identities
+	(*Identity)(nil),                      // 184: keysteward.fsm.v1.Identity
+	(*Suspension)(nil),                    // 185: keysteward.fsm.v1.Suspension
+	(*PersonMark)(nil),                    // 186: keysteward.fsm.v1.PersonMark
+	(*SetSuspension)(nil),                 // 187: keysteward.fsm.v1.SetSuspension
+	(*UserKey)(nil),                       // 188: keysteward.fsm.v1.UserKey
+	(*ClusterRoleGrant)(nil),              // 189: keysteward.fsm.v1.ClusterRoleGrant
+	(*CloudKey)(nil),                      // 190: keysteward.fsm.v1.CloudKey
+	(*CloudAction)(nil),                   // 191: keysteward.fsm.v1.CloudAction
+	(*ClusterReference)(nil),              // 192: keysteward.fsm.v1.ClusterReference
+	(*UserPermission)(nil),                // 193: keysteward.fsm.v1.UserPermission
+	(*ClusterQuota)(nil),                  // 194: keysteward.fsm.v1.ClusterQuota
+	(*KeyValues)(nil),                     // 195: keysteward.fsm.v1.KeyValues
+	(*ClusterLabel)(nil),                  // 196: keysteward.fsm.v1.ClusterLabel
+	(*ClusterKeyValues)(nil),              // 197: keysteward.fsm.v1.ClusterKeyValues
+	(*Controller)(nil),                    // 198: keysteward.fsm.v1.Controller
+	(*Certificate)(nil),                   // 199: keysteward.fsm.v1.Certificate
+	(*PutObject)(nil),                     // 200: keysteward.fsm.v1.PutObject
+	(*DeleteObject)(nil),                  // 201: keysteward.fsm.v1.DeleteObject
+	(*ActOnCloud)(nil),                    // 202: keysteward.fsm.v1.ActOnCloud
+	(*InstallCloudKey)(nil),               // 203: keysteward.fsm.v1.InstallCloudKey
+	(*RequestCertificates)(nil),           // 204: keysteward.fsm.v1.RequestCertificates
+	(*CertificateRequest)(nil),            // 205: keysteward.fsm.v1.CertificateRequest
+	(*ObserveCertificates)(nil),           // 206: keysteward.fsm.v1.ObserveCertificates
+	(*CertificateObservation)(nil),        // 207: keysteward.fsm.v1.CertificateObservation
+	(*IdentifyCluster)(nil),               // 208: keysteward.fsm.v1.IdentifyCluster
+	(*DiscloseKubeconfig)(nil),            // 209: keysteward.fsm.v1.DiscloseKubeconfig
+	(*AllowExits_Exit)(nil),               // 210: keysteward.fsm.v1.AllowExits.Exit
+	(*ObserveActivity_Finding)(nil),       // 211: keysteward.fsm.v1.ObserveActivity.Finding
+	nil,                                   // 212: keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
+	nil,                                   // 213: keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	nil,                                   // 214: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	nil,                                   // 215: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	nil,                                   // 216: keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
+	nil,                                   // 217: keysteward.fsm.v1.CloudSettings.LabelsEntry
+	nil,                                   // 218: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	nil,                                   // 219: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	nil,                                   // 220: keysteward.fsm.v1.CloudSettings.AnnotationsEntry
+	nil,                                   // 221: keysteward.fsm.v1.Identities.UsersEntry
+	nil,                                   // 222: keysteward.fsm.v1.ClusterQuota.HardEntry
+	(*descriptorpb.FieldOptions)(nil),     // 223: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 224: google.protobuf.EnumValueOptions
 }
 var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
-	25,  // 0: keysteward.fsm.v1.Batch.commands:type_name -> keysteward.fsm.v1.Command
-	49,  // 1: keysteward.fsm.v1.Command.caller:type_name -> keysteward.fsm.v1.Caller
-	55,  // 2: keysteward.fsm.v1.Command.begin_session:type_name -> keysteward.fsm.v1.BeginSession
-	56,  // 3: keysteward.fsm.v1.Command.tick:type_name -> keysteward.fsm.v1.Tick
-	57,  // 4: keysteward.fsm.v1.Command.set_member:type_name -> keysteward.fsm.v1.SetMember
-	58,  // 5: keysteward.fsm.v1.Command.remove_member:type_name -> keysteward.fsm.v1.RemoveMember
-	59,  // 6: keysteward.fsm.v1.Command.install_keyring:type_name -> keysteward.fsm.v1.InstallKeyring
-	63,  // 7: keysteward.fsm.v1.Command.install_seed:type_name -> keysteward.fsm.v1.InstallSeed
-	64,  // 8: keysteward.fsm.v1.Command.allocate:type_name -> keysteward.fsm.v1.Allocate
-	65,  // 9: keysteward.fsm.v1.Command.release:type_name -> keysteward.fsm.v1.Release
-	69,  // 10: keysteward.fsm.v1.Command.generate_keys:type_name -> keysteward.fsm.v1.GenerateKeys
-	70,  // 11: keysteward.fsm.v1.Command.open_account:type_name -> keysteward.fsm.v1.OpenAccount
-	71,  // 12: keysteward.fsm.v1.Command.sign_deposits:type_name -> keysteward.fsm.v1.SignDeposits
-	73,  // 13: keysteward.fsm.v1.Command.observe_deposits:type_name -> keysteward.fsm.v1.ObserveDeposits
-	75,  // 14: keysteward.fsm.v1.Command.set_deposit_status:type_name -> keysteward.fsm.v1.SetDepositStatus
-	77,  // 15: keysteward.fsm.v1.Command.stop_account:type_name -> keysteward.fsm.v1.StopAccount
-	78,  // 16: keysteward.fsm.v1.Command.resume_deposits:type_name -> keysteward.fsm.v1.ResumeDeposits
-	79,  // 17: keysteward.fsm.v1.Command.advance_nonce:type_name -> keysteward.fsm.v1.AdvanceNonce
-	80,  // 18: keysteward.fsm.v1.Command.replace_deposit:type_name -> keysteward.fsm.v1.ReplaceDeposit
-	76,  // 19: keysteward.fsm.v1.Command.set_spare_keys:type_name -> keysteward.fsm.v1.SetSpareKeys
-	96,  // 20: keysteward.fsm.v1.Command.retire_keys:type_name -> keysteward.fsm.v1.RetireKeys
-	99,  // 21: keysteward.fsm.v1.Command.adopt_keys:type_name -> keysteward.fsm.v1.AdoptKeys
-	107, // 22: keysteward.fsm.v1.Command.see_final:type_name -> keysteward.fsm.v1.SeeFinal
-	81,  // 23: keysteward.fsm.v1.Command.import_keys:type_name -> keysteward.fsm.v1.ImportKeys
-	83,  // 24: keysteward.fsm.v1.Command.confirm_stopped:type_name -> keysteward.fsm.v1.ConfirmStopped
-	97,  // 25: keysteward.fsm.v1.Command.observe_validators:type_name -> keysteward.fsm.v1.ObserveValidators
-	60,  // 26: keysteward.fsm.v1.Command.update_keyring:type_name -> keysteward.fsm.v1.UpdateKeyring
-	61,  // 27: keysteward.fsm.v1.Command.reseal:type_name -> keysteward.fsm.v1.Reseal
-	50,  // 28: keysteward.fsm.v1.Command.create_token:type_name -> keysteward.fsm.v1.CreateToken
-	51,  // 29: keysteward.fsm.v1.Command.revoke_token:type_name -> keysteward.fsm.v1.RevokeToken
-	52,  // 30: keysteward.fsm.v1.Command.extend_tokens:type_name -> keysteward.fsm.v1.ExtendTokens
-	185, // 31: keysteward.fsm.v1.Command.set_suspension:type_name -> keysteward.fsm.v1.SetSuspension
-	198, // 32: keysteward.fsm.v1.Command.put_object:type_name -> keysteward.fsm.v1.PutObject
-	199, // 33: keysteward.fsm.v1.Command.delete_object:type_name -> keysteward.fsm.v1.DeleteObject
-	200, // 34: keysteward.fsm.v1.Command.act_on_cloud:type_name -> keysteward.fsm.v1.ActOnCloud
-	201, // 35: keysteward.fsm.v1.Command.install_cloud_key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	202, // 36: keysteward.fsm.v1.Command.request_certificates:type_name -> keysteward.fsm.v1.RequestCertificates
-	204, // 37: keysteward.fsm.v1.Command.observe_certificates:type_name -> keysteward.fsm.v1.ObserveCertificates
-	207, // 38: keysteward.fsm.v1.Command.disclose_kubeconfig:type_name -> keysteward.fsm.v1.DiscloseKubeconfig
-	206, // 39: keysteward.fsm.v1.Command.identify_cluster:type_name -> keysteward.fsm.v1.IdentifyCluster
-	66,  // 40: keysteward.fsm.v1.Command.observe_pods:type_name -> keysteward.fsm.v1.ObservePods
-	68,  // 41: keysteward.fsm.v1.Command.renew_lease:type_name -> keysteward.fsm.v1.RenewLease
-	46,  // 42: keysteward.fsm.v1.Command.raise_feature_level:type_name -> keysteward.fsm.v1.RaiseFeatureLevel
-	47,  // 43: keysteward.fsm.v1.Command.checkpoint:type_name -> keysteward.fsm.v1.Checkpoint
-	40,  // 44: keysteward.fsm.v1.Command.set_network:type_name -> keysteward.fsm.v1.SetNetwork
-	39,  // 45: keysteward.fsm.v1.Command.observe_genesis:type_name -> keysteward.fsm.v1.ObserveGenesis
-	102, // 46: keysteward.fsm.v1.Command.stage_restore:type_name -> keysteward.fsm.v1.StageRestore
-	104, // 47: keysteward.fsm.v1.Command.finish_restore:type_name -> keysteward.fsm.v1.FinishRestore
-	103, // 48: keysteward.fsm.v1.Command.abandon_restore:type_name -> keysteward.fsm.v1.AbandonRestore
-	105, // 49: keysteward.fsm.v1.Command.confirm_restore:type_name -> keysteward.fsm.v1.ConfirmRestore
-	106, // 50: keysteward.fsm.v1.Command.settle_account:type_name -> keysteward.fsm.v1.SettleAccount
-	53,  // 51: keysteward.fsm.v1.Command.confirm_token:type_name -> keysteward.fsm.v1.ConfirmToken
-	54,  // 52: keysteward.fsm.v1.Command.record_act:type_name -> keysteward.fsm.v1.RecordAct
-	36,  // 53: keysteward.fsm.v1.Command.allocate_to_signer:type_name -> keysteward.fsm.v1.AllocateToSigner
-	37,  // 54: keysteward.fsm.v1.Command.decide_signatures:type_name -> keysteward.fsm.v1.DecideSignatures
-	45,  // 55: keysteward.fsm.v1.Command.import_history:type_name -> keysteward.fsm.v1.ImportHistory
-	43,  // 56: keysteward.fsm.v1.Command.confirm_chain:type_name -> keysteward.fsm.v1.ConfirmChain
-	44,  // 57: keysteward.fsm.v1.Command.observe_justified:type_name -> keysteward.fsm.v1.ObserveJustified
-	87,  // 58: keysteward.fsm.v1.Command.pause_signing:type_name -> keysteward.fsm.v1.PauseSigning
-	88,  // 59: keysteward.fsm.v1.Command.resume_signing:type_name -> keysteward.fsm.v1.ResumeSigning
-	84,  // 60: keysteward.fsm.v1.Command.observe_activity:type_name -> keysteward.fsm.v1.ObserveActivity
-	91,  // 61: keysteward.fsm.v1.Command.export_keys:type_name -> keysteward.fsm.v1.ExportKeys
-	89,  // 62: keysteward.fsm.v1.Command.observe_imports:type_name -> keysteward.fsm.v1.ObserveImports
-	90,  // 63: keysteward.fsm.v1.Command.waive_deposit:type_name -> keysteward.fsm.v1.WaiveDeposit
-	92,  // 64: keysteward.fsm.v1.Command.erase_keys:type_name -> keysteward.fsm.v1.EraseKeys
-	95,  // 65: keysteward.fsm.v1.Command.unretire_key:type_name -> keysteward.fsm.v1.UnretireKey
-	165, // 66: keysteward.fsm.v1.Command.plan_stake_change:type_name -> keysteward.fsm.v1.PlanStakeChange
-	166, // 67: keysteward.fsm.v1.Command.sign_stake_change:type_name -> keysteward.fsm.v1.SignStakeChange
-	167, // 68: keysteward.fsm.v1.Command.finish_stake_change:type_name -> keysteward.fsm.v1.FinishStakeChange
-	101, // 69: keysteward.fsm.v1.Command.adopt_more_keys:type_name -> keysteward.fsm.v1.AdoptMoreKeys
-	175, // 70: keysteward.fsm.v1.Command.observe_cluster:type_name -> keysteward.fsm.v1.ObserveCluster
-	28,  // 71: keysteward.fsm.v1.Command.put_pool:type_name -> keysteward.fsm.v1.PutPool
-	29,  // 72: keysteward.fsm.v1.Command.delete_pool:type_name -> keysteward.fsm.v1.DeletePool
-	30,  // 73: keysteward.fsm.v1.Command.move_keys:type_name -> keysteward.fsm.v1.MoveKeys
-	31,  // 74: keysteward.fsm.v1.Command.offer_keys:type_name -> keysteward.fsm.v1.OfferKeys
-	32,  // 75: keysteward.fsm.v1.Command.register_offers:type_name -> keysteward.fsm.v1.RegisterOffers
-	33,  // 76: keysteward.fsm.v1.Command.observe_offers:type_name -> keysteward.fsm.v1.ObserveOffers
-	34,  // 77: keysteward.fsm.v1.Command.approve_deposit:type_name -> keysteward.fsm.v1.ApproveDeposit
-	35,  // 78: keysteward.fsm.v1.Command.set_pool_pod:type_name -> keysteward.fsm.v1.SetPoolPod
-	26,  // 79: keysteward.fsm.v1.Command.allow_exits:type_name -> keysteward.fsm.v1.AllowExits
-	27,  // 80: keysteward.fsm.v1.Command.drop_rejected_exit:type_name -> keysteward.fsm.v1.DropRejectedExit
-	130, // 81: keysteward.fsm.v1.Command.allow_replacements:type_name -> keysteward.fsm.v1.AllowReplacements
-	117, // 82: keysteward.fsm.v1.Command.clear_lost_keys:type_name -> keysteward.fsm.v1.ClearLostKeys
-	208, // 83: keysteward.fsm.v1.AllowExits.exits:type_name -> keysteward.fsm.v1.AllowExits.Exit
-	121, // 84: keysteward.fsm.v1.PutPool.settings:type_name -> keysteward.fsm.v1.PoolSettings
-	100, // 85: keysteward.fsm.v1.RegisterOffers.keys:type_name -> keysteward.fsm.v1.FoundKey
-	100, // 86: keysteward.fsm.v1.ObserveOffers.found:type_name -> keysteward.fsm.v1.FoundKey
-	126, // 87: keysteward.fsm.v1.SetPoolPod.pod:type_name -> keysteward.fsm.v1.PoolPod
-	142, // 88: keysteward.fsm.v1.AllocateToSigner.pod:type_name -> keysteward.fsm.v1.Pod
-	41,  // 89: keysteward.fsm.v1.DecideSignatures.requests:type_name -> keysteward.fsm.v1.SigningRequest
-	38,  // 90: keysteward.fsm.v1.SetNetwork.network:type_name -> keysteward.fsm.v1.Network
-	149, // 91: keysteward.fsm.v1.SigningRequest.block:type_name -> keysteward.fsm.v1.SignedBlock
-	150, // 92: keysteward.fsm.v1.SigningRequest.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
-	42,  // 93: keysteward.fsm.v1.SigningRequest.signers:type_name -> keysteward.fsm.v1.KeysOfPod
-	142, // 94: keysteward.fsm.v1.KeysOfPod.pod:type_name -> keysteward.fsm.v1.Pod
-	147, // 95: keysteward.fsm.v1.ImportHistory.histories:type_name -> keysteward.fsm.v1.SigningHistory
-	48,  // 96: keysteward.fsm.v1.Checkpoint.confirmed:type_name -> keysteward.fsm.v1.Mark
-	141, // 97: keysteward.fsm.v1.CreateToken.token:type_name -> keysteward.fsm.v1.Token
-	138, // 98: keysteward.fsm.v1.SetMember.member:type_name -> keysteward.fsm.v1.Member
-	10,  // 99: keysteward.fsm.v1.UpdateKeyring.change:type_name -> keysteward.fsm.v1.UpdateKeyring.Change
-	62,  // 100: keysteward.fsm.v1.Reseal.records:type_name -> keysteward.fsm.v1.Resealed
-	142, // 101: keysteward.fsm.v1.Allocate.pod:type_name -> keysteward.fsm.v1.Pod
-	145, // 102: keysteward.fsm.v1.Release.proof:type_name -> keysteward.fsm.v1.Proof
-	67,  // 103: keysteward.fsm.v1.ObservePods.pods:type_name -> keysteward.fsm.v1.PodObservation
-	11,  // 104: keysteward.fsm.v1.PodObservation.kind:type_name -> keysteward.fsm.v1.PodObservation.Kind
-	142, // 105: keysteward.fsm.v1.PodObservation.pod:type_name -> keysteward.fsm.v1.Pod
-	145, // 106: keysteward.fsm.v1.PodObservation.proof:type_name -> keysteward.fsm.v1.Proof
-	142, // 107: keysteward.fsm.v1.RenewLease.pod:type_name -> keysteward.fsm.v1.Pod
-	156, // 108: keysteward.fsm.v1.OpenAccount.account:type_name -> keysteward.fsm.v1.Account
-	72,  // 109: keysteward.fsm.v1.SignDeposits.deposits:type_name -> keysteward.fsm.v1.SignedDeposit
-	154, // 110: keysteward.fsm.v1.SignedDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
-	74,  // 111: keysteward.fsm.v1.ObserveDeposits.observations:type_name -> keysteward.fsm.v1.Observation
-	12,  // 112: keysteward.fsm.v1.Observation.kind:type_name -> keysteward.fsm.v1.Observation.Kind
-	160, // 113: keysteward.fsm.v1.SetDepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	158, // 114: keysteward.fsm.v1.StopAccount.stop:type_name -> keysteward.fsm.v1.Stop
-	154, // 115: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
-	82,  // 116: keysteward.fsm.v1.ImportKeys.keys:type_name -> keysteward.fsm.v1.ImportedKey
-	145, // 117: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
-	209, // 118: keysteward.fsm.v1.ObserveActivity.active:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
-	209, // 119: keysteward.fsm.v1.ObserveActivity.quiet:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
-	13,  // 120: keysteward.fsm.v1.PauseTarget.scope:type_name -> keysteward.fsm.v1.PauseTarget.Scope
-	85,  // 121: keysteward.fsm.v1.Pause.target:type_name -> keysteward.fsm.v1.PauseTarget
-	14,  // 122: keysteward.fsm.v1.Pause.cause:type_name -> keysteward.fsm.v1.Pause.Cause
-	15,  // 123: keysteward.fsm.v1.Pause.block:type_name -> keysteward.fsm.v1.Pause.Block
-	142, // 124: keysteward.fsm.v1.Pause.pods:type_name -> keysteward.fsm.v1.Pod
-	85,  // 125: keysteward.fsm.v1.PauseSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
-	85,  // 126: keysteward.fsm.v1.ResumeSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
-	98,  // 127: keysteward.fsm.v1.ObserveValidators.validators:type_name -> keysteward.fsm.v1.Validator
-	135, // 128: keysteward.fsm.v1.AdoptKeys.search:type_name -> keysteward.fsm.v1.SeedSearch
-	100, // 129: keysteward.fsm.v1.AdoptKeys.found:type_name -> keysteward.fsm.v1.FoundKey
-	137, // 130: keysteward.fsm.v1.FoundKey.stake:type_name -> keysteward.fsm.v1.Stake
-	100, // 131: keysteward.fsm.v1.AdoptMoreKeys.found:type_name -> keysteward.fsm.v1.FoundKey
-	145, // 132: keysteward.fsm.v1.ConfirmRestore.proof:type_name -> keysteward.fsm.v1.Proof
-	136, // 133: keysteward.fsm.v1.SeeFinal.block:type_name -> keysteward.fsm.v1.FinalBlock
-	109, // 134: keysteward.fsm.v1.Record.header:type_name -> keysteward.fsm.v1.Header
-	111, // 135: keysteward.fsm.v1.Record.meta:type_name -> keysteward.fsm.v1.Meta
-	138, // 136: keysteward.fsm.v1.Record.member:type_name -> keysteward.fsm.v1.Member
-	140, // 137: keysteward.fsm.v1.Record.secret:type_name -> keysteward.fsm.v1.Secret
-	143, // 138: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
-	144, // 139: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
-	146, // 140: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
-	153, // 141: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
-	156, // 142: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
-	159, // 143: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
-	161, // 144: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
-	110, // 145: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
-	141, // 146: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
-	183, // 147: keysteward.fsm.v1.Record.suspension:type_name -> keysteward.fsm.v1.Suspension
-	184, // 148: keysteward.fsm.v1.Record.person_mark:type_name -> keysteward.fsm.v1.PersonMark
-	169, // 149: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
-	197, // 150: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
-	132, // 151: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
-	147, // 152: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
-	151, // 153: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
-	152, // 154: keysteward.fsm.v1.Record.remote_pod:type_name -> keysteward.fsm.v1.RemotePod
-	86,  // 155: keysteward.fsm.v1.Record.pause:type_name -> keysteward.fsm.v1.Pause
-	162, // 156: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
-	113, // 157: keysteward.fsm.v1.Record.pool:type_name -> keysteward.fsm.v1.Pool
-	124, // 158: keysteward.fsm.v1.Record.deposit_terms:type_name -> keysteward.fsm.v1.DepositTerms
-	125, // 159: keysteward.fsm.v1.Record.offer:type_name -> keysteward.fsm.v1.Offer
-	126, // 160: keysteward.fsm.v1.Record.pool_pod:type_name -> keysteward.fsm.v1.PoolPod
-	115, // 161: keysteward.fsm.v1.Record.last_move:type_name -> keysteward.fsm.v1.LastMove
-	118, // 162: keysteward.fsm.v1.Record.counted_exit:type_name -> keysteward.fsm.v1.CountedExit
-	119, // 163: keysteward.fsm.v1.Record.submitted_exit:type_name -> keysteward.fsm.v1.SubmittedExit
-	120, // 164: keysteward.fsm.v1.Record.observed_credentials:type_name -> keysteward.fsm.v1.ObservedCredentials
-	93,  // 165: keysteward.fsm.v1.Record.erasure:type_name -> keysteward.fsm.v1.Erasure
-	94,  // 166: keysteward.fsm.v1.Record.undone_import:type_name -> keysteward.fsm.v1.UndoneImport
-	116, // 167: keysteward.fsm.v1.Record.lost_keys:type_name -> keysteward.fsm.v1.LostKeys
-	135, // 168: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
-	136, // 169: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
-	38,  // 170: keysteward.fsm.v1.Meta.network:type_name -> keysteward.fsm.v1.Network
-	133, // 171: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
-	48,  // 172: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
-	127, // 173: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
-	131, // 174: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
-	112, // 175: keysteward.fsm.v1.Meta.offers:type_name -> keysteward.fsm.v1.Offers
-	121, // 176: keysteward.fsm.v1.Pool.settings:type_name -> keysteward.fsm.v1.PoolSettings
-	114, // 177: keysteward.fsm.v1.Pool.disputed:type_name -> keysteward.fsm.v1.DisputedPool
-	121, // 178: keysteward.fsm.v1.DisputedPool.backup:type_name -> keysteward.fsm.v1.PoolSettings
-	121, // 179: keysteward.fsm.v1.DisputedPool.discarded:type_name -> keysteward.fsm.v1.PoolSettings
-	142, // 180: keysteward.fsm.v1.LostKeys.pod:type_name -> keysteward.fsm.v1.Pod
-	122, // 181: keysteward.fsm.v1.PoolSettings.bidding:type_name -> keysteward.fsm.v1.Bidding
-	123, // 182: keysteward.fsm.v1.Bidding.builders:type_name -> keysteward.fsm.v1.Builder
-	142, // 183: keysteward.fsm.v1.PoolPod.pod:type_name -> keysteward.fsm.v1.Pod
-	16,  // 184: keysteward.fsm.v1.PoolPod.state:type_name -> keysteward.fsm.v1.PoolPod.State
-	17,  // 185: keysteward.fsm.v1.PoolPod.work:type_name -> keysteward.fsm.v1.PoolPod.Work
-	129, // 186: keysteward.fsm.v1.Restore.gaps:type_name -> keysteward.fsm.v1.IndexRange
-	128, // 187: keysteward.fsm.v1.Restore.dropped_choices:type_name -> keysteward.fsm.v1.Choice
-	134, // 188: keysteward.fsm.v1.SealState.versions:type_name -> keysteward.fsm.v1.DataKeyUse
-	139, // 189: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
+	26,  // 0: keysteward.fsm.v1.Batch.commands:type_name -> keysteward.fsm.v1.Command
+	50,  // 1: keysteward.fsm.v1.Command.caller:type_name -> keysteward.fsm.v1.Caller
+	56,  // 2: keysteward.fsm.v1.Command.begin_session:type_name -> keysteward.fsm.v1.BeginSession
+	57,  // 3: keysteward.fsm.v1.Command.tick:type_name -> keysteward.fsm.v1.Tick
+	58,  // 4: keysteward.fsm.v1.Command.set_member:type_name -> keysteward.fsm.v1.SetMember
+	59,  // 5: keysteward.fsm.v1.Command.remove_member:type_name -> keysteward.fsm.v1.RemoveMember
+	60,  // 6: keysteward.fsm.v1.Command.install_keyring:type_name -> keysteward.fsm.v1.InstallKeyring
+	64,  // 7: keysteward.fsm.v1.Command.install_seed:type_name -> keysteward.fsm.v1.InstallSeed
+	65,  // 8: keysteward.fsm.v1.Command.allocate:type_name -> keysteward.fsm.v1.Allocate
+	66,  // 9: keysteward.fsm.v1.Command.release:type_name -> keysteward.fsm.v1.Release
+	70,  // 10: keysteward.fsm.v1.Command.generate_keys:type_name -> keysteward.fsm.v1.GenerateKeys
+	71,  // 11: keysteward.fsm.v1.Command.open_account:type_name -> keysteward.fsm.v1.OpenAccount
+	72,  // 12: keysteward.fsm.v1.Command.sign_deposits:type_name -> keysteward.fsm.v1.SignDeposits
+	74,  // 13: keysteward.fsm.v1.Command.observe_deposits:type_name -> keysteward.fsm.v1.ObserveDeposits
+	76,  // 14: keysteward.fsm.v1.Command.set_deposit_status:type_name -> keysteward.fsm.v1.SetDepositStatus
+	78,  // 15: keysteward.fsm.v1.Command.stop_account:type_name -> keysteward.fsm.v1.StopAccount
+	79,  // 16: keysteward.fsm.v1.Command.resume_deposits:type_name -> keysteward.fsm.v1.ResumeDeposits
+	80,  // 17: keysteward.fsm.v1.Command.advance_nonce:type_name -> keysteward.fsm.v1.AdvanceNonce
+	81,  // 18: keysteward.fsm.v1.Command.replace_deposit:type_name -> keysteward.fsm.v1.ReplaceDeposit
+	77,  // 19: keysteward.fsm.v1.Command.set_spare_keys:type_name -> keysteward.fsm.v1.SetSpareKeys
+	97,  // 20: keysteward.fsm.v1.Command.retire_keys:type_name -> keysteward.fsm.v1.RetireKeys
+	100, // 21: keysteward.fsm.v1.Command.adopt_keys:type_name -> keysteward.fsm.v1.AdoptKeys
+	108, // 22: keysteward.fsm.v1.Command.see_final:type_name -> keysteward.fsm.v1.SeeFinal
+	82,  // 23: keysteward.fsm.v1.Command.import_keys:type_name -> keysteward.fsm.v1.ImportKeys
+	84,  // 24: keysteward.fsm.v1.Command.confirm_stopped:type_name -> keysteward.fsm.v1.ConfirmStopped
+	98,  // 25: keysteward.fsm.v1.Command.observe_validators:type_name -> keysteward.fsm.v1.ObserveValidators
+	61,  // 26: keysteward.fsm.v1.Command.update_keyring:type_name -> keysteward.fsm.v1.UpdateKeyring
+	62,  // 27: keysteward.fsm.v1.Command.reseal:type_name -> keysteward.fsm.v1.Reseal
+	51,  // 28: keysteward.fsm.v1.Command.create_token:type_name -> keysteward.fsm.v1.CreateToken
+	52,  // 29: keysteward.fsm.v1.Command.revoke_token:type_name -> keysteward.fsm.v1.RevokeToken
+	53,  // 30: keysteward.fsm.v1.Command.extend_tokens:type_name -> keysteward.fsm.v1.ExtendTokens
+	187, // 31: keysteward.fsm.v1.Command.set_suspension:type_name -> keysteward.fsm.v1.SetSuspension
+	200, // 32: keysteward.fsm.v1.Command.put_object:type_name -> keysteward.fsm.v1.PutObject
+	201, // 33: keysteward.fsm.v1.Command.delete_object:type_name -> keysteward.fsm.v1.DeleteObject
+	202, // 34: keysteward.fsm.v1.Command.act_on_cloud:type_name -> keysteward.fsm.v1.ActOnCloud
+	203, // 35: keysteward.fsm.v1.Command.install_cloud_key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	204, // 36: keysteward.fsm.v1.Command.request_certificates:type_name -> keysteward.fsm.v1.RequestCertificates
+	206, // 37: keysteward.fsm.v1.Command.observe_certificates:type_name -> keysteward.fsm.v1.ObserveCertificates
+	209, // 38: keysteward.fsm.v1.Command.disclose_kubeconfig:type_name -> keysteward.fsm.v1.DiscloseKubeconfig
+	208, // 39: keysteward.fsm.v1.Command.identify_cluster:type_name -> keysteward.fsm.v1.IdentifyCluster
+	67,  // 40: keysteward.fsm.v1.Command.observe_pods:type_name -> keysteward.fsm.v1.ObservePods
+	69,  // 41: keysteward.fsm.v1.Command.renew_lease:type_name -> keysteward.fsm.v1.RenewLease
+	47,  // 42: keysteward.fsm.v1.Command.raise_feature_level:type_name -> keysteward.fsm.v1.RaiseFeatureLevel
+	48,  // 43: keysteward.fsm.v1.Command.checkpoint:type_name -> keysteward.fsm.v1.Checkpoint
+	41,  // 44: keysteward.fsm.v1.Command.set_network:type_name -> keysteward.fsm.v1.SetNetwork
+	40,  // 45: keysteward.fsm.v1.Command.observe_genesis:type_name -> keysteward.fsm.v1.ObserveGenesis
+	103, // 46: keysteward.fsm.v1.Command.stage_restore:type_name -> keysteward.fsm.v1.StageRestore
+	105, // 47: keysteward.fsm.v1.Command.finish_restore:type_name -> keysteward.fsm.v1.FinishRestore
+	104, // 48: keysteward.fsm.v1.Command.abandon_restore:type_name -> keysteward.fsm.v1.AbandonRestore
+	106, // 49: keysteward.fsm.v1.Command.confirm_restore:type_name -> keysteward.fsm.v1.ConfirmRestore
+	107, // 50: keysteward.fsm.v1.Command.settle_account:type_name -> keysteward.fsm.v1.SettleAccount
+	54,  // 51: keysteward.fsm.v1.Command.confirm_token:type_name -> keysteward.fsm.v1.ConfirmToken
+	55,  // 52: keysteward.fsm.v1.Command.record_act:type_name -> keysteward.fsm.v1.RecordAct
+	37,  // 53: keysteward.fsm.v1.Command.allocate_to_signer:type_name -> keysteward.fsm.v1.AllocateToSigner
+	38,  // 54: keysteward.fsm.v1.Command.decide_signatures:type_name -> keysteward.fsm.v1.DecideSignatures
+	46,  // 55: keysteward.fsm.v1.Command.import_history:type_name -> keysteward.fsm.v1.ImportHistory
+	44,  // 56: keysteward.fsm.v1.Command.confirm_chain:type_name -> keysteward.fsm.v1.ConfirmChain
+	45,  // 57: keysteward.fsm.v1.Command.observe_justified:type_name -> keysteward.fsm.v1.ObserveJustified
+	88,  // 58: keysteward.fsm.v1.Command.pause_signing:type_name -> keysteward.fsm.v1.PauseSigning
+	89,  // 59: keysteward.fsm.v1.Command.resume_signing:type_name -> keysteward.fsm.v1.ResumeSigning
+	85,  // 60: keysteward.fsm.v1.Command.observe_activity:type_name -> keysteward.fsm.v1.ObserveActivity
+	92,  // 61: keysteward.fsm.v1.Command.export_keys:type_name -> keysteward.fsm.v1.ExportKeys
+	90,  // 62: keysteward.fsm.v1.Command.observe_imports:type_name -> keysteward.fsm.v1.ObserveImports
+	91,  // 63: keysteward.fsm.v1.Command.waive_deposit:type_name -> keysteward.fsm.v1.WaiveDeposit
+	93,  // 64: keysteward.fsm.v1.Command.erase_keys:type_name -> keysteward.fsm.v1.EraseKeys
+	96,  // 65: keysteward.fsm.v1.Command.unretire_key:type_name -> keysteward.fsm.v1.UnretireKey
+	166, // 66: keysteward.fsm.v1.Command.plan_stake_change:type_name -> keysteward.fsm.v1.PlanStakeChange
+	167, // 67: keysteward.fsm.v1.Command.sign_stake_change:type_name -> keysteward.fsm.v1.SignStakeChange
+	168, // 68: keysteward.fsm.v1.Command.finish_stake_change:type_name -> keysteward.fsm.v1.FinishStakeChange
+	102, // 69: keysteward.fsm.v1.Command.adopt_more_keys:type_name -> keysteward.fsm.v1.AdoptMoreKeys
+	176, // 70: keysteward.fsm.v1.Command.observe_cluster:type_name -> keysteward.fsm.v1.ObserveCluster
+	29,  // 71: keysteward.fsm.v1.Command.put_pool:type_name -> keysteward.fsm.v1.PutPool
+	30,  // 72: keysteward.fsm.v1.Command.delete_pool:type_name -> keysteward.fsm.v1.DeletePool
+	31,  // 73: keysteward.fsm.v1.Command.move_keys:type_name -> keysteward.fsm.v1.MoveKeys
+	32,  // 74: keysteward.fsm.v1.Command.offer_keys:type_name -> keysteward.fsm.v1.OfferKeys
+	33,  // 75: keysteward.fsm.v1.Command.register_offers:type_name -> keysteward.fsm.v1.RegisterOffers
+	34,  // 76: keysteward.fsm.v1.Command.observe_offers:type_name -> keysteward.fsm.v1.ObserveOffers
+	35,  // 77: keysteward.fsm.v1.Command.approve_deposit:type_name -> keysteward.fsm.v1.ApproveDeposit
+	36,  // 78: keysteward.fsm.v1.Command.set_pool_pod:type_name -> keysteward.fsm.v1.SetPoolPod
+	27,  // 79: keysteward.fsm.v1.Command.allow_exits:type_name -> keysteward.fsm.v1.AllowExits
+	28,  // 80: keysteward.fsm.v1.Command.drop_rejected_exit:type_name -> keysteward.fsm.v1.DropRejectedExit
+	131, // 81: keysteward.fsm.v1.Command.allow_replacements:type_name -> keysteward.fsm.v1.AllowReplacements
+	118, // 82: keysteward.fsm.v1.Command.clear_lost_keys:type_name -> keysteward.fsm.v1.ClearLostKeys
+	210, // 83: keysteward.fsm.v1.AllowExits.exits:type_name -> keysteward.fsm.v1.AllowExits.Exit
+	122, // 84: keysteward.fsm.v1.PutPool.settings:type_name -> keysteward.fsm.v1.PoolSettings
+	101, // 85: keysteward.fsm.v1.RegisterOffers.keys:type_name -> keysteward.fsm.v1.FoundKey
+	101, // 86: keysteward.fsm.v1.ObserveOffers.found:type_name -> keysteward.fsm.v1.FoundKey
+	127, // 87: keysteward.fsm.v1.SetPoolPod.pod:type_name -> keysteward.fsm.v1.PoolPod
+	143, // 88: keysteward.fsm.v1.AllocateToSigner.pod:type_name -> keysteward.fsm.v1.Pod
+	42,  // 89: keysteward.fsm.v1.DecideSignatures.requests:type_name -> keysteward.fsm.v1.SigningRequest
+	39,  // 90: keysteward.fsm.v1.SetNetwork.network:type_name -> keysteward.fsm.v1.Network
+	150, // 91: keysteward.fsm.v1.SigningRequest.block:type_name -> keysteward.fsm.v1.SignedBlock
+	151, // 92: keysteward.fsm.v1.SigningRequest.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
+	43,  // 93: keysteward.fsm.v1.SigningRequest.signers:type_name -> keysteward.fsm.v1.KeysOfPod
+	143, // 94: keysteward.fsm.v1.KeysOfPod.pod:type_name -> keysteward.fsm.v1.Pod
+	148, // 95: keysteward.fsm.v1.ImportHistory.histories:type_name -> keysteward.fsm.v1.SigningHistory
+	49,  // 96: keysteward.fsm.v1.Checkpoint.confirmed:type_name -> keysteward.fsm.v1.Mark
+	142, // 97: keysteward.fsm.v1.CreateToken.token:type_name -> keysteward.fsm.v1.Token
+	139, // 98: keysteward.fsm.v1.SetMember.member:type_name -> keysteward.fsm.v1.Member
+	11,  // 99: keysteward.fsm.v1.UpdateKeyring.change:type_name -> keysteward.fsm.v1.UpdateKeyring.Change
+	63,  // 100: keysteward.fsm.v1.Reseal.records:type_name -> keysteward.fsm.v1.Resealed
+	143, // 101: keysteward.fsm.v1.Allocate.pod:type_name -> keysteward.fsm.v1.Pod
+	146, // 102: keysteward.fsm.v1.Release.proof:type_name -> keysteward.fsm.v1.Proof
+	68,  // 103: keysteward.fsm.v1.ObservePods.pods:type_name -> keysteward.fsm.v1.PodObservation
+	12,  // 104: keysteward.fsm.v1.PodObservation.kind:type_name -> keysteward.fsm.v1.PodObservation.Kind
+	143, // 105: keysteward.fsm.v1.PodObservation.pod:type_name -> keysteward.fsm.v1.Pod
+	146, // 106: keysteward.fsm.v1.PodObservation.proof:type_name -> keysteward.fsm.v1.Proof
+	143, // 107: keysteward.fsm.v1.RenewLease.pod:type_name -> keysteward.fsm.v1.Pod
+	157, // 108: keysteward.fsm.v1.OpenAccount.account:type_name -> keysteward.fsm.v1.Account
+	73,  // 109: keysteward.fsm.v1.SignDeposits.deposits:type_name -> keysteward.fsm.v1.SignedDeposit
+	155, // 110: keysteward.fsm.v1.SignedDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
+	75,  // 111: keysteward.fsm.v1.ObserveDeposits.observations:type_name -> keysteward.fsm.v1.Observation
+	13,  // 112: keysteward.fsm.v1.Observation.kind:type_name -> keysteward.fsm.v1.Observation.Kind
+	161, // 113: keysteward.fsm.v1.SetDepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	159, // 114: keysteward.fsm.v1.StopAccount.stop:type_name -> keysteward.fsm.v1.Stop
+	155, // 115: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
+	83,  // 116: keysteward.fsm.v1.ImportKeys.keys:type_name -> keysteward.fsm.v1.ImportedKey
+	146, // 117: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
+	211, // 118: keysteward.fsm.v1.ObserveActivity.active:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
+	211, // 119: keysteward.fsm.v1.ObserveActivity.quiet:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
+	14,  // 120: keysteward.fsm.v1.PauseTarget.scope:type_name -> keysteward.fsm.v1.PauseTarget.Scope
+	86,  // 121: keysteward.fsm.v1.Pause.target:type_name -> keysteward.fsm.v1.PauseTarget
+	15,  // 122: keysteward.fsm.v1.Pause.cause:type_name -> keysteward.fsm.v1.Pause.Cause
+	16,  // 123: keysteward.fsm.v1.Pause.block:type_name -> keysteward.fsm.v1.Pause.Block
+	143, // 124: keysteward.fsm.v1.Pause.pods:type_name -> keysteward.fsm.v1.Pod
+	86,  // 125: keysteward.fsm.v1.PauseSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
+	86,  // 126: keysteward.fsm.v1.ResumeSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
+	99,  // 127: keysteward.fsm.v1.ObserveValidators.validators:type_name -> keysteward.fsm.v1.Validator
+	136, // 128: keysteward.fsm.v1.AdoptKeys.search:type_name -> keysteward.fsm.v1.SeedSearch
+	101, // 129: keysteward.fsm.v1.AdoptKeys.found:type_name -> keysteward.fsm.v1.FoundKey
+	138, // 130: keysteward.fsm.v1.FoundKey.stake:type_name -> keysteward.fsm.v1.Stake
+	101, // 131: keysteward.fsm.v1.AdoptMoreKeys.found:type_name -> keysteward.fsm.v1.FoundKey
+	146, // 132: keysteward.fsm.v1.ConfirmRestore.proof:type_name -> keysteward.fsm.v1.Proof
+	137, // 133: keysteward.fsm.v1.SeeFinal.block:type_name -> keysteward.fsm.v1.FinalBlock
+	110, // 134: keysteward.fsm.v1.Record.header:type_name -> keysteward.fsm.v1.Header
+	112, // 135: keysteward.fsm.v1.Record.meta:type_name -> keysteward.fsm.v1.Meta
+	139, // 136: keysteward.fsm.v1.Record.member:type_name -> keysteward.fsm.v1.Member
+	141, // 137: keysteward.fsm.v1.Record.secret:type_name -> keysteward.fsm.v1.Secret
+	144, // 138: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
+	145, // 139: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
+	147, // 140: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
+	154, // 141: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
+	157, // 142: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
+	160, // 143: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
+	162, // 144: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
+	111, // 145: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
+	142, // 146: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
+	185, // 147: keysteward.fsm.v1.Record.suspension:type_name -> keysteward.fsm.v1.Suspension
+	186, // 148: keysteward.fsm.v1.Record.person_mark:type_name -> keysteward.fsm.v1.PersonMark
+	170, // 149: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
+	199, // 150: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
+	133, // 151: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
+	148, // 152: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
+	152, // 153: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
+	153, // 154: keysteward.fsm.v1.Record.remote_pod:type_name -> keysteward.fsm.v1.RemotePod
+	87,  // 155: keysteward.fsm.v1.Record.pause:type_name -> keysteward.fsm.v1.Pause
+	163, // 156: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
+	114, // 157: keysteward.fsm.v1.Record.pool:type_name -> keysteward.fsm.v1.Pool
+	125, // 158: keysteward.fsm.v1.Record.deposit_terms:type_name -> keysteward.fsm.v1.DepositTerms
+	126, // 159: keysteward.fsm.v1.Record.offer:type_name -> keysteward.fsm.v1.Offer
+	127, // 160: keysteward.fsm.v1.Record.pool_pod:type_name -> keysteward.fsm.v1.PoolPod
+	116, // 161: keysteward.fsm.v1.Record.last_move:type_name -> keysteward.fsm.v1.LastMove
+	119, // 162: keysteward.fsm.v1.Record.counted_exit:type_name -> keysteward.fsm.v1.CountedExit
+	120, // 163: keysteward.fsm.v1.Record.submitted_exit:type_name -> keysteward.fsm.v1.SubmittedExit
+	121, // 164: keysteward.fsm.v1.Record.observed_credentials:type_name -> keysteward.fsm.v1.ObservedCredentials
+	94,  // 165: keysteward.fsm.v1.Record.erasure:type_name -> keysteward.fsm.v1.Erasure
+	95,  // 166: keysteward.fsm.v1.Record.undone_import:type_name -> keysteward.fsm.v1.UndoneImport
+	117, // 167: keysteward.fsm.v1.Record.lost_keys:type_name -> keysteward.fsm.v1.LostKeys
+	136, // 168: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
+	137, // 169: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
+	39,  // 170: keysteward.fsm.v1.Meta.network:type_name -> keysteward.fsm.v1.Network
+	134, // 171: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
+	49,  // 172: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
+	128, // 173: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
+	132, // 174: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
+	113, // 175: keysteward.fsm.v1.Meta.offers:type_name -> keysteward.fsm.v1.Offers
+	122, // 176: keysteward.fsm.v1.Pool.settings:type_name -> keysteward.fsm.v1.PoolSettings
+	115, // 177: keysteward.fsm.v1.Pool.disputed:type_name -> keysteward.fsm.v1.DisputedPool
+	122, // 178: keysteward.fsm.v1.DisputedPool.backup:type_name -> keysteward.fsm.v1.PoolSettings
+	122, // 179: keysteward.fsm.v1.DisputedPool.discarded:type_name -> keysteward.fsm.v1.PoolSettings
+	143, // 180: keysteward.fsm.v1.LostKeys.pod:type_name -> keysteward.fsm.v1.Pod
+	123, // 181: keysteward.fsm.v1.PoolSettings.bidding:type_name -> keysteward.fsm.v1.Bidding
+	124, // 182: keysteward.fsm.v1.Bidding.builders:type_name -> keysteward.fsm.v1.Builder
+	143, // 183: keysteward.fsm.v1.PoolPod.pod:type_name -> keysteward.fsm.v1.Pod
+	17,  // 184: keysteward.fsm.v1.PoolPod.state:type_name -> keysteward.fsm.v1.PoolPod.State
+	18,  // 185: keysteward.fsm.v1.PoolPod.work:type_name -> keysteward.fsm.v1.PoolPod.Work
+	130, // 186: keysteward.fsm.v1.Restore.gaps:type_name -> keysteward.fsm.v1.IndexRange
+	129, // 187: keysteward.fsm.v1.Restore.dropped_choices:type_name -> keysteward.fsm.v1.Choice
+	135, // 188: keysteward.fsm.v1.SealState.versions:type_name -> keysteward.fsm.v1.DataKeyUse
+	140, // 189: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
 	2,   // 190: keysteward.fsm.v1.Key.state:type_name -> keysteward.fsm.v1.KeyState
-	142, // 191: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
-	145, // 192: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
-	137, // 193: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
+	143, // 191: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
+	146, // 192: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
+	138, // 193: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
 	3,   // 194: keysteward.fsm.v1.Key.deposit_check:type_name -> keysteward.fsm.v1.DepositCheck
-	142, // 195: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
-	18,  // 196: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
-	19,  // 197: keysteward.fsm.v1.Proof.check:type_name -> keysteward.fsm.v1.Proof.Check
-	142, // 198: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
+	143, // 195: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
+	19,  // 196: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
+	20,  // 197: keysteward.fsm.v1.Proof.check:type_name -> keysteward.fsm.v1.Proof.Check
+	143, // 198: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
 	4,   // 199: keysteward.fsm.v1.Allocation.state:type_name -> keysteward.fsm.v1.AllocationState
-	145, // 200: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
-	149, // 201: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
-	150, // 202: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
-	148, // 203: keysteward.fsm.v1.SigningHistory.source_bound:type_name -> keysteward.fsm.v1.SourceBound
-	148, // 204: keysteward.fsm.v1.SigningHistory.outside_bound:type_name -> keysteward.fsm.v1.SourceBound
-	142, // 205: keysteward.fsm.v1.RemotePod.pod:type_name -> keysteward.fsm.v1.Pod
+	146, // 200: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
+	150, // 201: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
+	151, // 202: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
+	149, // 203: keysteward.fsm.v1.SigningHistory.source_bound:type_name -> keysteward.fsm.v1.SourceBound
+	149, // 204: keysteward.fsm.v1.SigningHistory.outside_bound:type_name -> keysteward.fsm.v1.SourceBound
+	143, // 205: keysteward.fsm.v1.RemotePod.pod:type_name -> keysteward.fsm.v1.Pod
 	5,   // 206: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
-	154, // 207: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
-	155, // 208: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
-	158, // 209: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
-	157, // 210: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
-	160, // 211: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	49,  // 212: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
-	164, // 213: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	20,  // 214: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
-	154, // 215: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
+	155, // 207: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
+	156, // 208: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
+	159, // 209: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
+	158, // 210: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
+	161, // 211: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	50,  // 212: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
+	165, // 213: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	21,  // 214: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
+	155, // 215: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
 	6,   // 216: keysteward.fsm.v1.StakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
-	163, // 217: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
-	21,  // 218: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
-	164, // 219: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	163, // 220: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
-	154, // 221: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
-	20,  // 222: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
-	20,  // 223: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
+	164, // 217: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	22,  // 218: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
+	165, // 219: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	164, // 220: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	155, // 221: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
+	21,  // 222: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
+	21,  // 223: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
 	6,   // 224: keysteward.fsm.v1.FinishStakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
-	170, // 225: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
-	171, // 226: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
-	173, // 227: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
-	176, // 228: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
-	190, // 229: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
-	191, // 230: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
-	192, // 231: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
-	193, // 232: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
-	186, // 233: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
-	194, // 234: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
-	195, // 235: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
-	196, // 236: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
-	168, // 237: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
-	168, // 238: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
-	172, // 239: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
-	168, // 240: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
-	174, // 241: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	171, // 225: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
+	172, // 226: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
+	174, // 227: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
+	177, // 228: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
+	192, // 229: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
+	193, // 230: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
+	194, // 231: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
+	195, // 232: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
+	188, // 233: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
+	196, // 234: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
+	197, // 235: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
+	198, // 236: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
+	169, // 237: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
+	169, // 238: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
+	173, // 239: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
+	169, // 240: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
+	175, // 241: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
 	7,   // 242: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	210, // 243: keysteward.fsm.v1.KubernetesCluster.kept_namespaces:type_name -> keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
-	174, // 244: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	212, // 243: keysteward.fsm.v1.KubernetesCluster.kept_namespaces:type_name -> keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
+	175, // 244: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
 	7,   // 245: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	168, // 246: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
-	211, // 247: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	187, // 248: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	212, // 249: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	213, // 250: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	214, // 251: keysteward.fsm.v1.LogicalCloud.annotations:type_name -> keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
-	181, // 252: keysteward.fsm.v1.LogicalCloud.identities:type_name -> keysteward.fsm.v1.Identities
+	169, // 246: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
+	213, // 247: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	189, // 248: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	214, // 249: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	215, // 250: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	216, // 251: keysteward.fsm.v1.LogicalCloud.annotations:type_name -> keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
+	183, // 252: keysteward.fsm.v1.LogicalCloud.identities:type_name -> keysteward.fsm.v1.Identities
 	8,   // 253: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
-	178, // 254: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
-	188, // 255: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
-	189, // 256: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
-	177, // 257: keysteward.fsm.v1.LogicalCloud.disputed:type_name -> keysteward.fsm.v1.DisputedCloud
-	191, // 258: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
-	192, // 259: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
-	179, // 260: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
-	215, // 261: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
-	180, // 262: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
-	187, // 263: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	216, // 264: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	217, // 265: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	218, // 266: keysteward.fsm.v1.CloudSettings.annotations:type_name -> keysteward.fsm.v1.CloudSettings.AnnotationsEntry
-	182, // 267: keysteward.fsm.v1.CloudUser.identity:type_name -> keysteward.fsm.v1.Identity
-	219, // 268: keysteward.fsm.v1.Identities.users:type_name -> keysteward.fsm.v1.Identities.UsersEntry
-	188, // 269: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	168, // 270: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
-	168, // 271: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
-	168, // 272: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
-	220, // 273: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
-	168, // 274: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	168, // 275: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
-	168, // 276: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	168, // 277: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
-	9,   // 278: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
-	169, // 279: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
-	169, // 280: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
-	22,  // 281: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
-	201, // 282: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	188, // 283: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	203, // 284: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	203, // 285: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	205, // 286: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
-	23,  // 287: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
-	7,   // 288: keysteward.fsm.v1.IdentifyCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	182, // 289: keysteward.fsm.v1.Identities.UsersEntry.value:type_name -> keysteward.fsm.v1.Identity
-	221, // 290: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
-	221, // 291: keysteward.fsm.v1.side:extendee -> google.protobuf.FieldOptions
-	221, // 292: keysteward.fsm.v1.payment:extendee -> google.protobuf.FieldOptions
-	222, // 293: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	0,   // 294: keysteward.fsm.v1.side:type_name -> keysteward.fsm.v1.Side
-	1,   // 295: keysteward.fsm.v1.payment:type_name -> keysteward.fsm.v1.Payment
-	296, // [296:296] is the sub-list for method output_type
-	296, // [296:296] is the sub-list for method input_type
-	294, // [294:296] is the sub-list for extension type_name
-	290, // [290:294] is the sub-list for extension extendee
-	0,   // [0:290] is the sub-list for field type_name
+	180, // 254: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
+	190, // 255: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
+	191, // 256: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
+	179, // 257: keysteward.fsm.v1.LogicalCloud.disputed:type_name -> keysteward.fsm.v1.DisputedCloud
+	178, // 258: keysteward.fsm.v1.LogicalCloud.namespace_grants:type_name -> keysteward.fsm.v1.NamespaceGrants
+	193, // 259: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
+	194, // 260: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
+	181, // 261: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
+	217, // 262: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
+	182, // 263: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
+	189, // 264: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	218, // 265: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	219, // 266: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	220, // 267: keysteward.fsm.v1.CloudSettings.annotations:type_name -> keysteward.fsm.v1.CloudSettings.AnnotationsEntry
+	184, // 268: keysteward.fsm.v1.CloudUser.identity:type_name -> keysteward.fsm.v1.Identity
+	221, // 269: keysteward.fsm.v1.Identities.users:type_name -> keysteward.fsm.v1.Identities.UsersEntry
+	190, // 270: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	169, // 271: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
+	169, // 272: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
+	169, // 273: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
+	222, // 274: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
+	169, // 275: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	169, // 276: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
+	169, // 277: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	169, // 278: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
+	10,  // 279: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
+	170, // 280: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
+	9,   // 281: keysteward.fsm.v1.PutObject.namespace_choice:type_name -> keysteward.fsm.v1.NamespaceChoice
+	170, // 282: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
+	23,  // 283: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
+	203, // 284: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	9,   // 285: keysteward.fsm.v1.ActOnCloud.namespace_choice:type_name -> keysteward.fsm.v1.NamespaceChoice
+	190, // 286: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	205, // 287: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	205, // 288: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	207, // 289: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
+	24,  // 290: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
+	7,   // 291: keysteward.fsm.v1.IdentifyCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	184, // 292: keysteward.fsm.v1.Identities.UsersEntry.value:type_name -> keysteward.fsm.v1.Identity
+	223, // 293: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
+	223, // 294: keysteward.fsm.v1.side:extendee -> google.protobuf.FieldOptions
+	223, // 295: keysteward.fsm.v1.payment:extendee -> google.protobuf.FieldOptions
+	224, // 296: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	0,   // 297: keysteward.fsm.v1.side:type_name -> keysteward.fsm.v1.Side
+	1,   // 298: keysteward.fsm.v1.payment:type_name -> keysteward.fsm.v1.Payment
+	299, // [299:299] is the sub-list for method output_type
+	299, // [299:299] is the sub-list for method input_type
+	297, // [297:299] is the sub-list for extension type_name
+	293, // [293:297] is the sub-list for extension extendee
+	0,   // [0:293] is the sub-list for field type_name
 }
 
 func init() { file_fsm_fsmpb_fsm_proto_init() }
@@ -20687,8 +20847,8 @@ func file_fsm_fsmpb_fsm_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_fsmpb_fsm_proto_rawDesc), len(file_fsm_fsmpb_fsm_proto_rawDesc)),
-			NumEnums:      24,
-			NumMessages:   197,
+			NumEnums:      25,
+			NumMessages:   198,
 			NumExtensions: 4,
 			NumServices:   0,
 		},

@@ -74,6 +74,9 @@ func (c *Controller) previewNamespace(ctx context.Context, row *fsmpb.Certificat
 	if err != nil {
 		return NamespaceFate{}, err
 	}
+	if !mayUse(view, cloudOf(view, row), w.key, n) {
+		return NamespaceFate{Reason: keptAsNotOwned}, nil
+	}
 	if n.DeletionTimestamp != nil {
 		return NamespaceFate{Deleted: true, Reason: alreadyDeleting}, nil
 	}

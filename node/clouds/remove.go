@@ -31,7 +31,11 @@ func (t *cloudTask) remove(ctx context.Context, c *clusterConnection) error {
 		}
 		t.onlyNamespaceLeft = true
 	}
-	kept, err := t.worker.releaseNamespace(ctx, c, cloud.GetNamespace())
+	kept := ""
+	foreign, err := t.worker.isForeign(ctx, c, cloud)
+	if err == nil && !foreign {
+		kept, err = t.worker.releaseNamespace(ctx, c, cloud.GetNamespace())
+	}
 	if err != nil {
 		return err
 	}

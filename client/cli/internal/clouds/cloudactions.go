@@ -25,6 +25,7 @@ type cloudActionFlags struct {
 	action       client.CloudAction
 	options      client.ActOptions
 	wait, dryRun bool
+	adoptions    []string
 }
 
 func actionCommands(a *kit.App) []*cobra.Command {
@@ -81,6 +82,9 @@ code is 1 after a failure, and 3 after a timeout. Interrupting does not stop the
 	if action != client.RotateKey {
 		addKeepNamespace(cmd, &f.options.KeepNamespace)
 	}
+	if action == client.Update {
+		addAdoptNamespace(cmd, &f.adoptions)
+	}
 	if action == client.Terminate {
 		cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what would be deleted, and change nothing")
 		kit.WithoutVariable(cmd, "dry-run")
@@ -130,6 +134,7 @@ func (f *cloudActionFlags) start(
 	ctx context.Context, c *client.Client, project, cloud string,
 ) (_ wire.LogicalCloudStatus, started bool, _ error) {
 	options := f.options
+	options.AdoptNamespace = strings.Join(f.adoptions, ",")
 	if f.action == client.Instantiate {
 		options = client.ActOptions{}
 	}
@@ -198,7 +203,7 @@ func isSettled(s wire.LogicalCloudStatus) bool {
 		leaving := func(c wire.CloudClusterStatus) bool { return c.Step == wire.CloudStepRemove && c.Reason.Code == "" }
 		return !slices.ContainsFunc(s.Clusters, leaving)
 	}
-	return s.State != wire.CloudStateInstantiating && s.State != wire.CloudStateTerminating
+	return awaitsAdoption(s) || (s.State != wire.CloudStateInstantiating && s.State != wire.CloudStateTerminating)
 }
 
 // firstReason describes the first cluster with a problem.
