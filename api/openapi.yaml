@@ -3201,6 +3201,7 @@ paths:
           description: "`PROVIDER/CLUSTER/NAMESPACE`, or several separated by commas. The cloud gets its namespace in that cluster with all its content, although Keysteward did not create it for the project (`namespace-not-owned`). 403 for a caller with limits, unless its credential names the namespace. Needs feature level 14."
           schema: {type: string}
         - {$ref: "#/components/parameters/KeepNamespace"}
+        - {$ref: "#/components/parameters/DeleteNamespace"}
       responses:
         "202":
           description: Accepted; the present status.
@@ -3250,6 +3251,7 @@ paths:
         nothing. Roles: admin, operator.
       parameters:
         - {$ref: "#/components/parameters/KeepNamespace"}
+        - {$ref: "#/components/parameters/DeleteNamespace"}
       responses:
         "200":
           description: What `terminate` with the same parameter would do now.
@@ -3270,12 +3272,13 @@ paths:
       summary: Remove a logical cloud from its clusters
       description: |
         Key and certificates are deleted at once, then the objects in the clusters. A namespace
-        that Keysteward created is deleted with all its volumes, unless it is kept. Also
+        that Keysteward created is deleted, unless it is kept or may have volume claims. Also
         retries after TerminateFailed. Does nothing if the cloud is Created; 409
         `wrong-state` if it is Terminating or Terminated. A DELETE of the cloud or a reference
         waits up to 45 seconds for a termination in healthy clusters. Roles: admin, operator.
       parameters:
         - {$ref: "#/components/parameters/KeepNamespace"}
+        - {$ref: "#/components/parameters/DeleteNamespace"}
       responses:
         "202":
           description: Accepted; the present status.
@@ -4191,6 +4194,11 @@ components:
       name: keepNamespace
       in: query
       description: Keep the namespace with its content in every cluster that the cloud leaves. With it, `terminate` is also accepted while the cloud is Terminating. Needs feature level 8.
+      schema: {type: boolean, default: false}
+    DeleteNamespace:
+      name: deleteNamespace
+      in: query
+      description: Delete the namespace even if it has volume claims, in every cluster that the cloud leaves. A namespace that an operator asked to keep, that another cloud uses, or that Keysteward did not create still stays. With it, `terminate` is also accepted while the cloud is Terminating. Needs feature level 14.
       schema: {type: boolean, default: false}
     KubeconfigExec:
       name: exec
@@ -6085,7 +6093,7 @@ components:
           type: object
           description: "Annotations of the namespace: at most 64, of 64 KiB together, and not in `keysteward.io`. A limited caller cannot change them. Needs feature level 8."
           additionalProperties: {type: string}
-        keepNamespace: {type: boolean, x-go-type-skip-optional-pointer: false, description: "No removal of the cloud deletes its namespace. It holds at once, without `update`. A request without this field leaves the stored value, and only `false` clears it. Needs feature level 8."}
+        keepNamespace: {type: boolean, x-go-type-skip-optional-pointer: false, description: "With `true`, no removal of the cloud deletes its namespace (feature level 8). With `false`, a removal deletes it even if it has volume claims; below feature level 14, `false` only clears `true`. Without a value, a namespace with volume claims is kept. It holds at once, without `update`. A request without this field leaves a stored `true`, and clears a stored `false`."}
         user: {$ref: "#/components/schemas/CloudUser"}
         users: {type: array, maxItems: 64, items: {type: string}, description: "Names of further users. Each has its own key and certificates."}
         identities:

@@ -22,7 +22,7 @@ const (
 	// Update applies changes to the clusters.
 	Update CloudAction = "update"
 	// Terminate removes a cloud from its clusters and deletes its key. It deletes a namespace that
-	// Keysteward created, with all its volumes, unless [ActOptions] or the cloud keep it.
+	// Keysteward created, unless it has volume claims. [ActOptions] and the cloud can change that.
 	Terminate CloudAction = "terminate"
 	// RotateKey issues a new key and new certificates for an instantiated cloud.
 	RotateKey CloudAction = "rotate-key"
@@ -66,6 +66,9 @@ type ActOptions struct {
 	// AdoptNamespace lets [Update] give the cloud a namespace that Keysteward did not create for its
 	// project. It is PROVIDER/CLUSTER/NAMESPACE, or several of them separated by commas.
 	AdoptNamespace string
+	// DeleteNamespace deletes the namespace even if it has volume claims, unless an operator has
+	// asked to keep it. Servers that cannot do so refuse the action.
+	DeleteNamespace bool
 }
 
 func (o ActOptions) query() url.Values {
@@ -75,6 +78,9 @@ func (o ActOptions) query() url.Values {
 	}
 	if o.AdoptNamespace != "" {
 		query.Set("adoptNamespace", o.AdoptNamespace)
+	}
+	if o.DeleteNamespace {
+		query.Set("deleteNamespace", "true")
 	}
 	return query
 }

@@ -102,6 +102,7 @@ func copyCloud(o *fsmpb.Object) (*fsmpb.Object, *fsmpb.LogicalCloud) {
 		DefaultRequests:   old.GetDefaultRequests(),
 		DefaultLimits:     old.GetDefaultLimits(),
 		Annotations:       old.GetAnnotations(),
+		DeleteNamespace:   old.GetDeleteNamespace(),
 		KeepNamespace:     old.GetKeepNamespace(),
 		Identities:        old.GetIdentities(),
 		Disputed:          old.GetDisputed(),
@@ -177,6 +178,8 @@ func (w cloudTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 		fmt.Sprintf("generation %d, revision %d", c.GetGeneration(), c.GetPlan().GetRevision()))
 	if keepsNamespace {
 		w.keepNamespace(c)
+	} else if a.GetDeleteNamespace() {
+		w.orderDeletion(c)
 	}
 	if k := a.GetKey(); k != nil && k.GetProject() == a.GetProject() && k.GetCloud() == a.GetCloud() {
 		// The command carries a new private key for the cloud. If that key is refused, the action
@@ -188,9 +191,9 @@ func (w cloudTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 
 func checkAction(a *fsmpb.ActOnCloud, o *fsmpb.Object) *Refusal {
 	from, known := statesForAction[a.GetAction()]
-	if a.GetAction() == fsmpb.ActOnCloud_ACTION_TERMINATE && a.GetKeepNamespace() {
-		// During a termination, an operator can still keep the namespace in the Kubernetes clusters
-		// from which it has not been removed yet.
+	if a.GetAction() == fsmpb.ActOnCloud_ACTION_TERMINATE && (a.GetKeepNamespace() || a.GetDeleteNamespace()) {
+		// During a termination, an operator can still decide about the namespace in the Kubernetes
+		// clusters from which the cloud has not been removed yet.
 		from = append(slices.Clone(from), fsmpb.CloudState_CLOUD_STATE_TERMINATING)
 	}
 	if a.GetAction() == fsmpb.ActOnCloud_ACTION_TERMINATE && o.GetCloud().GetDisputed() != nil {

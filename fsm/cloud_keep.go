@@ -35,6 +35,40 @@ func (w cloudTxn) keepNamespace(c *fsmpb.LogicalCloud) {
 	}
 }
 
+// orderDeletion lets the unfinished removals of a cloud delete its namespace with the volume
+// claims. The order is stored in the rows, so that it ends with its removal, and cannot reach the
+// data of a later cloud.
+func (w cloudTxn) orderDeletion(c *fsmpb.LogicalCloud) {
+	for _, row := range w.certificateRowsOf(c) {
+		if row.GetRemoving() && !row.GetRemoved() && !row.GetDeleteNamespace() {
+			w.setDeletionOrder(row, true)
+			w.record(auditaction.CloudDeleteNamespace, certificatePath(row), c.GetNamespace())
+		}
+	}
+}
+
+// dropDeletionOrders withdraws what [cloudTxn.orderDeletion] has ordered.
+func (w cloudTxn) dropDeletionOrders(c *fsmpb.LogicalCloud) {
+	for _, row := range w.certificateRowsOf(c) {
+		if row.GetDeleteNamespace() {
+			w.setDeletionOrder(row, false)
+		}
+	}
+}
+
+func (w cloudTxn) setDeletionOrder(row *fsmpb.Certificate, ordered bool) {
+	row = proto.CloneOf(row)
+	row.DeleteNamespace = ordered
+	mustInsert(w.txn, tableCertificates, row)
+}
+
+// MayDeleteVolumes reports whether an operator has ordered that a cloud's removal from the row's
+// Kubernetes cluster deletes the namespace even if that has volume claims. [IsKept] takes
+// precedence.
+func MayDeleteVolumes(c *fsmpb.LogicalCloud, row *fsmpb.Certificate) bool {
+	return c.GetDeleteNamespace() || row.GetDeleteNamespace()
+}
+
 // forgetUnusedKeptNamespaces drops the names that no cloud uses. [View.MayHaveKept] protects these
 // namespaces from then on.
 func (w cloudTxn) forgetUnusedKeptNamespaces(k *fsmpb.KubernetesCluster) {
@@ -69,3 +103,6 @@ func (v *View) IsAfterBackup(generation uint64) bool {
 	skipped := generation >= restore.GetFirstGeneration() && generation < restore.GetNextGeneration()
 	return skipped || generation > v.Meta().GetGeneration()
 }
+
+// CanKeepNamespaces reports whether the feature level allows asking to keep a namespace.
+func CanKeepNamespaces(m *fsmpb.Meta) bool { return namespacesCanBeKept.holdsIn(m) }

@@ -34,3 +34,46 @@ func TestKeptNamespacesStayProtectedIfTheListIsFull(t *testing.T) {
 	require.Equal(t, map[string]uint64{"ns": 2}, k.GetKeptNamespaces())
 	require.True(t, r.View().MayHaveKept(k, 1))
 }
+
+func (r *replica) mayDeleteVolumes(reference string) bool {
+	for row := range r.View().Certificates("p", "c") {
+		if row.GetReference() == reference {
+			return MayDeleteVolumes(r.View().Cloud("p", "c"), row)
+		}
+	}
+	return false
+}
+
+func TestOrderToDeleteVolumesEndsWithItsRemoval(t *testing.T) {
+	t.Parallel()
+	r := inTwoClusters(t)
+	r.ok(&fsmpb.DeleteObject{Object: testReference("p", "c", "s")})
+	r.ok(&fsmpb.ActOnCloud{Project: "p", Cloud: "c", Action: update, DeleteNamespace: true})
+	require.True(t, r.mayDeleteVolumes("s"))
+	r.act(terminate, "p", "c")
+	require.False(t, r.mayDeleteVolumes("r"))
+
+	r.ok(&fsmpb.ActOnCloud{Project: "p", Cloud: "c", Action: terminate, DeleteNamespace: true})
+	require.True(t, r.mayDeleteVolumes("r"), "the order can follow during the termination")
+	r.see(fsmpb.CertificateObservation_KIND_REMOVED, "p", "c", "r")
+	r.see(fsmpb.CertificateObservation_KIND_REMOVED, "p", "c", "s")
+	r.act(instantiate, "p", "c")
+	r.act(terminate, "p", "c")
+	require.False(t, r.mayDeleteVolumes("r"))
+}
+
+func TestRestoreBringsBackNoOrderToDeleteVolumes(t *testing.T) {
+	t.Parallel()
+	r := inTwoClusters(t)
+	o := testCloud("p", "c")
+	o.GetCloud().DeleteNamespace = true
+	r.ok(&fsmpb.PutObject{Object: o, Replace: true})
+	r.ok(&fsmpb.ActOnCloud{Project: "p", Cloud: "c", Action: terminate, DeleteNamespace: true})
+	backup := r.View()
+	r.restoreAndConfirm(backup)
+	require.True(t, r.mayDeleteVolumes("r"), "both states have the cloud's field")
+
+	r.ok(&fsmpb.PutObject{Object: testCloud("p", "c"), Replace: true})
+	r.restoreAndConfirm(backup)
+	require.False(t, r.mayDeleteVolumes("r"))
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -127,7 +128,7 @@ func checkCloudLevel(t rapid.TB, before *View, cloud *fsmpb.LogicalCloud, after 
 }
 
 // checkKept checks that every removal that should keep a namespace has protected it, and that no
-// command ends a protection.
+// command ends a protection. It also checks that only a request orders the deletion of volumes.
 func checkKept(t rapid.TB, before *View, a *fsmpb.ActOnCloud, after *View) {
 	t.Helper()
 	for k := range after.AllKubernetesClusters() {
@@ -138,6 +139,12 @@ func checkKept(t rapid.TB, before *View, a *fsmpb.ActOnCloud, after *View) {
 		for row := range after.OpenCertificates(k.GetProvider(), k.GetMetadata().GetName()) {
 			cloud := after.Cloud(row.GetProject(), row.GetCloud())
 			requested := a.GetKeepNamespace() && a.GetProject() == row.GetProject() && a.GetCloud() == row.GetCloud()
+			if row.GetDeleteNamespace() {
+				require.True(t, row.GetRemoving())
+				ordered := slices.ContainsFunc(collectRows(before.Certificates(row.GetProject(), row.GetCloud())),
+					(*fsmpb.Certificate).GetDeleteNamespace)
+				require.True(t, ordered || (a.GetDeleteNamespace() && a.GetCloud() == row.GetCloud()))
+			}
 			if row.GetRemoving() && (requested || cloud.GetKeepNamespace()) {
 				require.True(t, IsKept(k, cloud.GetNamespace(), row.GetGeneration()))
 			}
@@ -306,7 +313,8 @@ func drawCloudBody(t *rapid.T, v *View) proto.Message {
 			Cloud:   cloud,
 			Action: fsmpb.ActOnCloud_Action(
 				rapid.SampledFrom([]int32{1, 2, 1, 2, 3, 5, 4, 0}).Draw(t, "action")),
-			KeepNamespace: oneIn(t, 4, "keep"),
+			KeepNamespace:   oneIn(t, 4, "keep"),
+			DeleteNamespace: oneIn(t, 4, "delete volumes"),
 		}
 	case "key":
 		g := generation - uint64(rapid.SampledFrom([]int{0, 0, 0, 1}).Draw(t, "late"))

@@ -62,6 +62,8 @@ func (w restoreTxn) narrowCloud(o *fsmpb.Object, old *entryTxn, discardedAge rel
 	if old != nil {
 		was = old.clouds().cloud(c.GetProject(), c.GetMetadata().GetName()).GetCloud()
 	}
+	c.DeleteNamespace = c.GetDeleteNamespace() && was.GetDeleteNamespace()
+	w.clouds().dropDeletionOrders(c)
 	c.KeepNamespace = c.GetKeepNamespace() || was.GetKeepNamespace()
 	if discardedAge == ageOlder && w.meta.GetRestore().GetUncompared() {
 		old = nil

@@ -137,9 +137,9 @@ func (n NoClusters) MoveClouds(ctx context.Context, provider, cluster string, _ 
 	return n.Check(ctx, provider, cluster)
 }
 
-// NamespaceFate cannot rule out a deletion, unless keep is set.
+// NamespaceFate cannot rule out a deletion, unless the namespace is to be kept.
 func (NoClusters) NamespaceFate(
-	_ context.Context, _ *fsm.View, _ *fsmpb.Certificate, keep bool,
+	_ context.Context, _ *fsm.View, _ *fsmpb.Certificate, o controller.RemovalOptions,
 ) controller.NamespaceFate {
-	return controller.NamespaceFate{Deleted: !keep, Reason: errUnreachable.Detail}
+	return controller.NamespaceFate{Deleted: !o.Keep, Reason: errUnreachable.Detail}
 }

@@ -9,8 +9,6 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-const keepNamespaceParam = "keepNamespace"
-
 // actionHandler returns the handler of an action on a logical cloud. The leader's controller
 // applies the action to the clusters.
 func (s *Service) actionHandler(action fsmpb.ActOnCloud_Action) handler {
@@ -19,10 +17,11 @@ func (s *Service) actionHandler(action fsmpb.ActOnCloud_Action) handler {
 		if err != nil {
 			return httpserver.Answer{}, err
 		}
-		keep, err := c.Flag(keepNamespaceParam)
+		removal, err := removalOptions(c)
 		if err != nil {
 			return httpserver.Answer{}, err
 		}
+		removal.Keep = removal.Keep || s.olderLeaderMayDeleteVolumes(c, action)
 		unaffected, err := findCloudIf(c, func(k *fsmpb.LogicalCloud) bool {
 			return slices.Contains(noOpStates[action], cloudState(k))
 		})
@@ -31,8 +30,10 @@ func (s *Service) actionHandler(action fsmpb.ActOnCloud_Action) handler {
 				Project:       names[0],
 				Cloud:         names[1],
 				Action:        action,
-				KeepNamespace: keep,
+				KeepNamespace: removal.Keep,
 				Key:           s.secrets.NextKey(names[0], names[1], action),
+
+				DeleteNamespace: removal.Delete,
 			})
 		}
 		if err != nil {

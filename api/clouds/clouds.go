@@ -64,7 +64,9 @@ type Clusters interface {
 type liveClusters interface {
 	IsForeignNamespace(ctx context.Context, cloud *fsmpb.LogicalCloud, provider, cluster string) (bool, error)
 	MoveClouds(ctx context.Context, provider, cluster string, caller *fsmpb.Caller) controller.Report
-	NamespaceFate(ctx context.Context, view *fsm.View, row *fsmpb.Certificate, keep bool) controller.NamespaceFate
+	NamespaceFate(
+		ctx context.Context, view *fsm.View, row *fsmpb.Certificate, o controller.RemovalOptions,
+	) controller.NamespaceFate
 }
 
 var _ liveClusters = (*controller.Controller)(nil)
@@ -122,8 +124,9 @@ func cloudOf(k *fsmpb.LogicalCloud) wire.LogicalCloud {
 		Users: k.GetUsers(), Groups: k.GetGroups(), ClusterRoles: clusterRolesOf(k), Identities: identitiesOf(k),
 		DefaultRequests: k.GetDefaultRequests(), DefaultLimits: k.GetDefaultLimits(),
 	}}
-	if k.GetKeepNamespace() {
-		w.Spec.KeepNamespace = new(true)
+	// The default has no value, so that sending back what was read never orders a deletion.
+	if k.GetKeepNamespace() || k.GetDeleteNamespace() {
+		w.Spec.KeepNamespace = new(k.GetKeepNamespace())
 	}
 	return w
 }
@@ -162,12 +165,7 @@ func readCloud(c *httpserver.Call, body *jsonbody.Object, k *fsmpb.LogicalCloud)
 	stored := c.Node().View().Cloud(k.GetProject(), k.GetMetadata().GetName())
 	k.Labels = readLabels(spec, stored)
 	k.Annotations = readAnnotations(spec)
-	// If keepNamespace is omitted, the stored value is kept. Otherwise a client that does not know
-	// the field would end the namespace's protection.
-	if stored == nil {
-		spec.RefuseEmpty("keepNamespace", "the namespace would be deleted with the cloud")
-	}
-	k.KeepNamespace = spec.FlagOr("keepNamespace", stored.GetKeepNamespace())
+	readKeepNamespace(c, spec, k, stored)
 	readDefaults(spec, k)
 	algorithm, err := certificate.ParseAlgorithm(spec.Text("keyAlgorithm"))
 	if err != nil {
@@ -191,6 +189,17 @@ func readCloud(c *httpserver.Call, body *jsonbody.Object, k *fsmpb.LogicalCloud)
 		return err
 	}
 	return maySetPodSecurity(c, k)
+}
+
+// readKeepNamespace reads keepNamespace. An omission never deletes more: it leaves a stored true,
+// because a client may not know the field, and it clears a stored false.
+func readKeepNamespace(c *httpserver.Call, spec *jsonbody.Object, k, stored *fsmpb.LogicalCloud) {
+	if stored == nil {
+		spec.RefuseEmpty(keepNamespaceParam, "the namespace could be deleted with the cloud")
+	}
+	written := spec.HasValue(keepNamespaceParam)
+	k.KeepNamespace = spec.FlagOr(keepNamespaceParam, stored.GetKeepNamespace())
+	k.DeleteNamespace = written && !k.GetKeepNamespace() && allMembersKeepVolumes(c.Node().View())
 }
 
 // checkCloudNamespace rejects namespaces that a cloud cannot have.

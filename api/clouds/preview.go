@@ -23,7 +23,7 @@ func (s *Service) previewTermination(c *httpserver.Call) (httpserver.Answer, err
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	keep, err := c.Flag(keepNamespaceParam)
+	removal, err := removalOptions(c)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
@@ -40,11 +40,11 @@ func (s *Service) previewTermination(c *httpserver.Call) (httpserver.Answer, err
 		return httpserver.Answer{}, problem.New(problem.NotFound,
 			"logical cloud %s/%s does not exist", names[0], names[1])
 	}
-	return httpserver.OK(terminationPreview(c.Context(), live, view, k, keep)), nil
+	return httpserver.OK(terminationPreview(c.Context(), live, view, k, removal)), nil
 }
 
 func terminationPreview(
-	ctx context.Context, live liveClusters, v *fsm.View, k *fsmpb.LogicalCloud, keep bool,
+	ctx context.Context, live liveClusters, v *fsm.View, k *fsmpb.LogicalCloud, o controller.RemovalOptions,
 ) wire.TerminationPreview {
 	ctx, cancel := context.WithTimeout(ctx, previewTimeout)
 	defer cancel()
@@ -64,7 +64,7 @@ func terminationPreview(
 	w.Clusters = make([]wire.ClusterTermination, len(rows))
 	var readers sync.WaitGroup
 	for i, row := range rows {
-		readers.Go(func() { w.Clusters[i] = clusterTermination(v, row, live.NamespaceFate(ctx, v, row, keep)) })
+		readers.Go(func() { w.Clusters[i] = clusterTermination(v, row, live.NamespaceFate(ctx, v, row, o)) })
 	}
 	readers.Wait()
 	return w

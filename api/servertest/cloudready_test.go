@@ -125,7 +125,7 @@ func TestKeepNamespaceStaysIfARequestOmitsIt(t *testing.T) {
 	keepsAfter := func(fields string) bool {
 		require.Equal(t, http.StatusOK, h.changeCloud(fields))
 		return strings.Contains(h.do(access.RoleViewer, http.MethodGet, cloudUnderTest, "").Body.String(),
-			"keepNamespace")
+			`"keepNamespace":true`)
 	}
 	require.True(t, keepsAfter(`"keepNamespace":true`))
 	require.True(t, keepsAfter(`"labels":{}`))

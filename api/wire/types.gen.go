@@ -3638,7 +3638,7 @@ type LogicalCloudSpec struct {
 	// Identities Ties users, by name, to people who sign in to get their kubeconfigs. Such a user gets tokens of at most an hour, and no certificate or access token. An update without this field keeps the identities of the remaining users, and `{}` removes all. Needs feature level 8.
 	Identities map[string]CloudIdentity `json:"identities,omitzero"`
 
-	// KeepNamespace No removal of the cloud deletes its namespace. It holds at once, without `update`. A request without this field leaves the stored value, and only `false` clears it. Needs feature level 8.
+	// KeepNamespace With `true`, no removal of the cloud deletes its namespace (feature level 8). With `false`, a removal deletes it even if it has volume claims; below feature level 14, `false` only clears `true`. Without a value, a namespace with volume claims is kept. It holds at once, without `update`. A request without this field leaves a stored `true`, and clears a stored `false`.
 	KeepNamespace *bool `json:"keepNamespace,omitempty"`
 
 	// KeyAlgorithm Algorithm of the private key, which all clusters of the cloud share. The default is ECDSA-P256.
@@ -5521,6 +5521,9 @@ type ControllerName = ObjectName
 // Cursor defines model for Cursor.
 type Cursor = string
 
+// DeleteNamespace defines model for DeleteNamespace.
+type DeleteNamespace = bool
+
 // IdempotencyKey defines model for IdempotencyKey.
 type IdempotencyKey = string
 
@@ -6415,12 +6418,18 @@ type GetLogicalCloudStatusParamsConsistency string
 type TerminateLogicalCloudParams struct {
 	// KeepNamespace Keep the namespace with its content in every cluster that the cloud leaves. With it, `terminate` is also accepted while the cloud is Terminating. Needs feature level 8.
 	KeepNamespace KeepNamespace `form:"keepNamespace,omitempty" json:"keepNamespace,omitempty,omitzero"`
+
+	// DeleteNamespace Delete the namespace even if it has volume claims, in every cluster that the cloud leaves. A namespace that an operator asked to keep, that another cloud uses, or that Keysteward did not create still stays. With it, `terminate` is also accepted while the cloud is Terminating. Needs feature level 14.
+	DeleteNamespace DeleteNamespace `form:"deleteNamespace,omitempty" json:"deleteNamespace,omitempty,omitzero"`
 }
 
 // PreviewTerminationParams defines parameters for PreviewTermination.
 type PreviewTerminationParams struct {
 	// KeepNamespace Keep the namespace with its content in every cluster that the cloud leaves. With it, `terminate` is also accepted while the cloud is Terminating. Needs feature level 8.
 	KeepNamespace KeepNamespace `form:"keepNamespace,omitempty" json:"keepNamespace,omitempty,omitzero"`
+
+	// DeleteNamespace Delete the namespace even if it has volume claims, in every cluster that the cloud leaves. A namespace that an operator asked to keep, that another cloud uses, or that Keysteward did not create still stays. With it, `terminate` is also accepted while the cloud is Terminating. Needs feature level 14.
+	DeleteNamespace DeleteNamespace `form:"deleteNamespace,omitempty" json:"deleteNamespace,omitempty,omitzero"`
 }
 
 // ListCloudTokensParams defines parameters for ListCloudTokens.
@@ -6438,6 +6447,9 @@ type UpdateLogicalCloudParams struct {
 
 	// KeepNamespace Keep the namespace with its content in every cluster that the cloud leaves. With it, `terminate` is also accepted while the cloud is Terminating. Needs feature level 8.
 	KeepNamespace KeepNamespace `form:"keepNamespace,omitempty" json:"keepNamespace,omitempty,omitzero"`
+
+	// DeleteNamespace Delete the namespace even if it has volume claims, in every cluster that the cloud leaves. A namespace that an operator asked to keep, that another cloud uses, or that Keysteward did not create still stays. With it, `terminate` is also accepted while the cloud is Terminating. Needs feature level 14.
+	DeleteNamespace DeleteNamespace `form:"deleteNamespace,omitempty" json:"deleteNamespace,omitempty,omitzero"`
 }
 
 // ListUserPermissionsParams defines parameters for ListUserPermissions.

@@ -202,8 +202,9 @@ func TestCloudChangesDoNotLiftLimits(t *testing.T) {
 func TestCloudRemovalCanKeepTheNamespace(t *testing.T) {
 	t.Parallel()
 	const (
-		leave = "clouds references delete lab api us"
-		kept  = "cloud.keep-namespace"
+		leave   = "clouds references delete lab api us"
+		kept    = "cloud.keep-namespace"
+		ordered = "cloud.delete-namespace"
 	)
 	for name, lines := range map[string][]string{
 		"terminate":      {"clouds terminate lab api"},
@@ -222,9 +223,11 @@ func TestCloudRemovalCanKeepTheNamespace(t *testing.T) {
 				sh.do(t, strings.Split(strings.Join(lines, "\n")+flag, "\n")...)
 				return sh.do(t, "audit list -o json")
 			}
-			require.NotContains(t, audit("", ""), kept)
+			require.NotRegexp(t, kept+"|"+ordered, audit("", ""))
+			require.Contains(t, audit("", " --delete-namespace"), ordered)
 			require.Contains(t, audit("", " --keep-namespace"), kept)
 			require.Contains(t, audit("keepNamespace: true", ""), kept)
+			require.NotContains(t, audit("keepNamespace: true", " --delete-namespace"), ordered)
 		})
 	}
 }
@@ -232,8 +235,11 @@ func TestCloudRemovalCanKeepTheNamespace(t *testing.T) {
 func TestKeepNamespaceIsNotIgnoredWithoutUpdate(t *testing.T) {
 	t.Parallel()
 	_, sh := described(t)
-	require.Equal(t, ExitUsage,
-		sh.run(t, strings.Fields("clouds references delete shop web us --keep-namespace")...).code)
+	for _, flags := range []string{
+		"--keep-namespace", "--delete-namespace", "--update --keep-namespace --delete-namespace",
+	} {
+		require.Equal(t, ExitUsage, sh.run(t, strings.Fields("clouds references delete shop web us "+flags)...).code)
+	}
 	sh.do(t, "clouds references get shop web us")
 }
 
@@ -250,7 +256,7 @@ func TestTerminateNamesWhatItDeletes(t *testing.T) {
 		applyWith(t, "namespace: api", "namespace: b"),
 	} {
 		require.Contains(t, sh.fails(t, line),
-			"deletes its namespace with all volumes unless you give --keep-namespace")
+			"can delete its namespace unless you give --keep-namespace")
 	}
 	require.Contains(t, sh.run(t, "clouds", "terminate", "lab", "api").err, "us: DELETES namespace api in acme/us")
 }
@@ -276,12 +282,15 @@ func TestOnlyFalseClearsKeepNamespace(t *testing.T) {
 	require.Contains(t, sh.do(t, "clouds change lab api --expiration 10d", show), "keepNamespace: true")
 
 	cleared := applyWith(t, ", acme/us", "", "expiration: 30d", "keepNamespace: false")
-	require.Contains(t, sh.do(t, cleared), "needs --prune, which deletes namespace api")
-	require.NotContains(t, sh.do(t, show), "keepNamespace")
+	require.Contains(t, sh.do(t, cleared), "needs --prune, which deletes namespace api in acme/us with all its volumes")
+	require.Contains(t, sh.do(t, show), "keepNamespace: false")
 	require.NotContains(t, sh.do(t, cleared), "~ cloud")
+	require.Contains(t, sh.do(t, applyWith(t, ", acme/us", "")), "it has no volume claims")
+	require.NotContains(t, sh.do(t, show), "keepNamespace", "a file without the field withdraws false")
+	require.NotContains(t, sh.do(t, "clouds change lab api --expiration 10d", show), "keepNamespace")
 
 	sh.do(t, "clouds change lab api --keep-namespace", "clouds change lab api --keep-namespace=false")
-	require.NotContains(t, sh.do(t, show), "keepNamespace")
+	require.Contains(t, sh.do(t, show), "keepNamespace: false")
 	require.Contains(t, sh.run(t, strings.Fields(applyWith(t, "expiration: 30d", "keepNamespace: maybe"))...).err,
 		"true or false")
 }

@@ -185,6 +185,7 @@ var (
 	ProjectDelete = declare("project.delete", Plain, "Project deleted")
 
 	CloudAdoptNamespace = declare("cloud.adopt-namespace", Plain, "Namespace adopted for a cloud")
+	CloudDeleteNamespace = declare("cloud.delete-namespace", Plain, "Deletion of a namespace with its volumes ordered")
 
 	CloudApply         = declare("cloud.apply", Progress, "Cloud applied")
 	CloudChange        = declare("cloud.change", Plain, "Cloud changed")

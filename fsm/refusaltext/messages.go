@@ -226,7 +226,7 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"pubkey-invalid":            "public key {position} has {bytes} bytes",
 	"quarantine-reason-missing": "a quarantine of the keys of pod {pod} needs a reason",
 	"references-in-use": "logical cloud {project}/{cloud} is {state}: its cluster references cannot change until it " +
-		"is Terminated; terminating it deletes its namespace with all volumes, unless you use --keep-namespace",
+		"is Terminated; terminating it can delete its namespace, unless you use --keep-namespace",
 	"replaced-too-often": "the deposit transaction for key {key} was already replaced {times} times",
 	"replacement-fee-low": "the replacement transaction for key {key} must pay more than the current fee cap of " +
 		"{cap} and tip of {tip} wei per gas",
@@ -395,6 +395,5 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 }
 
 // TerminateFirst is the advice to terminate a logical cloud. Every message with that advice uses
-// this text, because it says which data a termination deletes.
-const TerminateFirst = "terminate it first, " +
-	"which deletes its namespace with all volumes unless you give --keep-namespace"
+// this text, because it says what a termination can delete.
+const TerminateFirst = "terminate it first, which can delete its namespace unless you give --keep-namespace"

@@ -120,12 +120,14 @@ func (w *clusterWorker) checkUsable(
 	if err != nil || len(r.Problems) > 0 {
 		return err
 	}
-	optional, err := c.missingRights(ctx, defaultsRights)
-	if err != nil {
-		return err
-	}
-	for _, p := range optional {
-		r.Notes = append(r.Notes, "for clouds with default requests or limits, "+p.Detail)
+	for _, optional := range optionalRights {
+		missing, err := c.missingRights(ctx, optional.rights)
+		if err != nil {
+			return err
+		}
+		for _, p := range missing {
+			r.Notes = append(r.Notes, optional.purpose+", "+p.Detail)
+		}
 	}
 	err = w.checkCredential(ctx, c, r, before)
 	if why := c.logins.endpointProblem.Load(); why != nil {

@@ -304,7 +304,7 @@ func (d *driftCheck) releaseNamespaces(ctx context.Context, found *inventory) er
 		if d.usedNamespaces[n.Name] || n.DeletionTimestamp != nil || d.mayHaveBeenKept(n) {
 			continue
 		}
-		_, err := d.worker.releaseNamespace(ctx, d.c, n.Name)
+		_, err := d.worker.releaseNamespace(ctx, d.c, n.Name, false)
 		if err != nil && explain(err).code != CodeNamespaceTerminating {
 			errs = append(errs, err)
 		}

@@ -114,6 +114,7 @@ func blindKubeconfig(kube *kubetest.Cluster) string {
 	return kube.UserKubeconfig(
 		"blind",
 		rule("", "namespaces resourcequotas limitranges", "*"), rule(rbac.GroupName, "*", "*"),
+		rule("", "persistentvolumeclaims", "list"),
 		rule(certificates.GroupName, "certificatesigningrequests", "create delete"),
 		rule(certificates.GroupName, "certificatesigningrequests/approval signers", "update approve"),
 		rule("k8splugin.io", "resourcebundlestates", "get list create delete"))

@@ -6,8 +6,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	core "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -39,12 +37,8 @@ func testNamespaceKept(t *testing.T, s *scene) {
 	s.cloud("c", []int{0}, withLabels(map[string]string{enforce: "baseline"}))
 	s.instantiate("c")
 	s.awaitUp("c")
-	claim := &core.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "database"}}
-	claim.Spec.AccessModes = []core.PersistentVolumeAccessMode{core.ReadWriteOnce}
-	claim.Spec.Resources.Requests = core.ResourceList{core.ResourceStorage: resource.MustParse("1Gi")}
-	must(s.admin(0).CoreV1().PersistentVolumeClaims(s.namespace("c")).Create(t.Context(), claim,
-		metav1.CreateOptions{}))(t)
-	preview := func(keep bool) NamespaceFate { return d.NamespaceFate(t.Context(), s.View(), s.row("c", 0), keep) }
+	s.createClaim()
+	preview := func(keep bool) NamespaceFate { return s.preview(d, RemovalOptions{Keep: keep, Delete: !keep}) }
 	require.Equal(t, NamespaceFate{Deleted: true, VolumeClaims: []string{"database"}}, preview(false))
 	require.False(t, preview(true).Deleted)
 
@@ -61,7 +55,7 @@ func testNamespaceKept(t *testing.T, s *scene) {
 	s.awaitUp("c")
 	require.NotContains(t, s.requireNamespace().Labels, enforce)
 	require.Equal(t, NamespaceFate{Reason: keptOnRequest}, preview(false))
-	s.terminate("c")
+	s.terminateDeleting()
 	s.awaitTerminated("c")
 	s.requireKept()
 }
@@ -123,7 +117,7 @@ func testTooLateToKeep(t *testing.T, s *scene) {
 	s.terminate("c")
 	s.awaitCode("c", 0, CodeNamespaceTerminating)
 	require.Equal(t, NamespaceFate{Deleted: true, Reason: alreadyDeleting},
-		d.NamespaceFate(t.Context(), s.View(), s.row("c", 0), true))
+		s.preview(d, RemovalOptions{Keep: true}))
 	setFinalizers("null")
 }
 

@@ -3,6 +3,7 @@ package clouds
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	core "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -20,10 +21,66 @@ const (
 	keptThroughRsync = "no namespace is deleted through rsync"
 )
 
-// reasonToKeep is the only place that decides whether a namespace is deleted, for a removal and for
-// its preview. It returns "" if the namespace must be deleted. usedBy is from
-// [clusterWorker.mergedNamespaceMeta].
+// howToDelete ends the reason for which volume claims keep a namespace.
+const howToDelete = "; to delete it, give --delete-namespace with the removal, or use kubectl afterwards"
+
+// maxNamedClaims is how many volume claims a reason names.
+const maxNamedClaims = 3
+
+var volumeClaims = core.SchemeGroupVersion.WithResource("persistentvolumeclaims")
+
+// keepReason says why a namespace outlives its cloud. Its text is empty if it must be deleted.
+type keepReason struct {
+	text string
+	// forVolumes is set if the only reason is that the namespace has, or may have, volume claims.
+	forVolumes bool
+}
+
+// reasonToKeep is the only place that decides whether a namespace is deleted, for a removal, for
+// its preview and for the drift check. usedBy is from [clusterWorker.mergedNamespaceMeta], and
+// withVolumes from [fsm.MayDeleteVolumes].
 func (w *clusterWorker) reasonToKeep(
+	ctx context.Context, c *clusterConnection, view *fsm.View, n *core.Namespace, usedBy string, withVolumes bool,
+) (keepReason, error) {
+	text, err := w.reasonDespiteOrder(ctx, c, view, n, usedBy)
+	if err != nil || text != "" || withVolumes || n.DeletionTimestamp != nil {
+		return keepReason{text: text}, err
+	}
+	claims, err := c.volumeClaims(ctx, n.Name)
+	switch {
+	case err != nil:
+		// Retrying would hold up the removal forever if the registered account lacks the right.
+		text = claimsUnknown(err)
+	case len(claims) > maxNamedClaims:
+		text = fmt.Sprintf("it has volume claims (%s and %d more)",
+			strings.Join(claims[:maxNamedClaims], ", "), len(claims)-maxNamedClaims)
+	case len(claims) > 0:
+		text = "it has volume claims (" + strings.Join(claims, ", ") + ")"
+	default:
+		return keepReason{}, nil
+	}
+	return keepReason{text: text + howToDelete, forVolumes: true}, nil
+}
+
+func claimsUnknown(err error) string {
+	return "its volume claims cannot be listed: " + explain(err).detail
+}
+
+// volumeClaims returns the names of a namespace's PersistentVolumeClaims.
+func (c *clusterConnection) volumeClaims(ctx context.Context, namespace string) (names []string, _ error) {
+	list, err := c.metadata.Resource(volumeClaims).Namespace(namespace).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, err
+	}
+	for i := range list.Items {
+		names = append(names, list.Items[i].Name)
+	}
+	return names, nil
+}
+
+// reasonDespiteOrder returns why a namespace stays even if an operator has ordered its deletion, or
+// "" if there is no such reason.
+func (w *clusterWorker) reasonDespiteOrder(
 	ctx context.Context, c *clusterConnection, view *fsm.View, n *core.Namespace, usedBy string,
 ) (string, error) {
 	clusterID := view.Meta().GetClusterId()
@@ -75,8 +132,9 @@ func (c *clusterConnection) usedByOthers(ctx context.Context, found *core.Namesp
 // releaseNamespace deletes a namespace that a cloud has left, or removes what the cloud had set on
 // it. While Kubernetes is still deleting the namespace, it returns an error. kept says why the
 // namespace stays. It is empty if the only reason is that Keysteward did not create the namespace.
+// withVolumes is from [fsm.MayDeleteVolumes].
 func (w *clusterWorker) releaseNamespace(
-	ctx context.Context, c *clusterConnection, name string,
+	ctx context.Context, c *clusterConnection, name string, withVolumes bool,
 ) (kept string, err error) {
 	defer w.lockNamespace(name)()
 	found, err := c.core.Namespaces().Get(ctx, name, metav1.GetOptions{})
@@ -88,14 +146,15 @@ func (w *clusterWorker) releaseNamespace(
 	}
 	view := w.session.View()
 	_, usedBy := w.mergedNamespaceMeta(view, name)
-	kept, err = w.reasonToKeep(ctx, c, view, found, usedBy)
+	why, err := w.reasonToKeep(ctx, c, view, found, usedBy, withVolumes)
 	if err != nil {
 		return "", err
 	}
+	kept = why.text
 	if kept == "" {
 		return "", w.deleteNamespace(ctx, c, found)
 	}
-	err = w.leaveNamespace(ctx, c, view, found)
+	err = w.leaveNamespace(ctx, c, view, found, why)
 	switch {
 	case isDenial(err):
 		// An admission policy may require the labels. They grant no access, so the cloud's removal
@@ -103,6 +162,8 @@ func (w *clusterWorker) releaseNamespace(
 		return kept + "; its labels and annotations stay: " + explain(err).detail, nil
 	case kept == keptAsForeign:
 		return "", err
+	case err == nil && why.forVolumes:
+		w.log.Info("namespace kept", "namespace", name, "reason", kept)
 	}
 	return kept, err
 }
@@ -120,7 +181,7 @@ func (w *clusterWorker) deleteNamespace(ctx context.Context, c *clusterConnectio
 // leaveNamespace removes the labels and annotations that no cloud wants any more from a namespace
 // that stays.
 func (w *clusterWorker) leaveNamespace(
-	ctx context.Context, c *clusterConnection, view *fsm.View, n *core.Namespace,
+	ctx context.Context, c *clusterConnection, view *fsm.View, n *core.Namespace, why keepReason,
 ) (err error) {
 	clusterID := view.Meta().GetClusterId()
 	wanted, usedBy := w.mergedNamespaceMeta(view, n.Name)
@@ -128,10 +189,10 @@ func (w *clusterWorker) leaveNamespace(
 	case n.Labels[certificate.LabelClusterID] != clusterID:
 	case usedBy != "":
 		_, err = c.changeNamespace(ctx, n, clusterID, wanted)
-	case w.isKept(view, n):
+	case why.forVolumes || w.isKept(view, n):
 		// The namespace's workloads keep running, so the labels and annotations that control their
 		// pod security and their Kubernetes nodes must stay. Only the label with our cluster ID is
-		// removed.
+		// removed, which also hides the namespace from later drift checks.
 		claim := map[string]any{certificate.LabelClusterID: nil}
 		_, err = c.patchNamespace(ctx, n, certificate.FieldManager, map[string]any{"labels": claim})
 	case n.Annotations[annotationCreatedBy] != clusterID:

@@ -3,15 +3,12 @@ package clouds
 import (
 	"context"
 
-	core "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
-
-var volumeClaims = core.SchemeGroupVersion.WithResource("persistentvolumeclaims")
 
 // These are the values of NamespaceFate.Reason if a termination can make no difference to the
 // namespace.
@@ -29,36 +26,55 @@ type NamespaceFate struct {
 	Reason string
 	// VolumeClaims names the PersistentVolumeClaims that are deleted with the namespace.
 	VolumeClaims []string
+	// MayHaveVolumes is set if the namespace stays because of its volume claims, or if the cluster
+	// cannot be read.
+	MayHaveVolumes bool
 }
 
+// RemovalOptions are what a request says about the namespace. At most one of them is set.
+type RemovalOptions struct{ Keep, Delete bool }
+
 // NamespaceFate previews the termination of a cloud in one cluster. row is the cloud's main
-// progress record for that cluster. keep is set if the termination asks to keep the namespace.
+// progress record for that cluster.
 func (c *Controller) NamespaceFate(
-	ctx context.Context, view *fsm.View, row *fsmpb.Certificate, keep bool,
+	ctx context.Context, view *fsm.View, row *fsmpb.Certificate, o RemovalOptions,
 ) NamespaceFate {
-	keep = keep || fsm.KeepsNamespace(cloudOf(view, row))
+	cloud := cloudOf(view, row)
+	keep := o.Keep || fsm.KeepsNamespace(cloud)
+	withVolumes := o.Delete || cloud.GetDeleteNamespace()
+	if cloud.GetState() == fsmpb.CloudState_CLOUD_STATE_TERMINATING {
+		// The running termination continues. In any other state, a new one replaces a row's order.
+		withVolumes = o.Delete || fsm.MayDeleteVolumes(cloud, row)
+	}
 	switch {
 	case keep && !row.GetRemoving():
 		return NamespaceFate{Reason: keptOnRequest}
 	case rsyncOf(view, clusterOf(row)) != nil:
 		return NamespaceFate{Reason: keptThroughRsync}
 	}
-	preview, err := c.previewNamespace(ctx, row)
+	preview, err := c.previewNamespace(ctx, row, withVolumes)
 	switch {
 	case keep && preview.Reason != alreadyDeleting && preview.Reason != doesNotExist:
 		return NamespaceFate{
 			Reason: keptOnRequest + ", but the unfinished removal may already have begun to delete it",
 		}
 	case err != nil:
+		condition := "only if Keysteward created it and it has no volume claims"
+		if withVolumes {
+			condition = "only if Keysteward created it"
+		}
 		return NamespaceFate{
-			Deleted: true,
-			Reason:  "only if Keysteward created it, which cannot be checked now: " + explain(err).detail,
+			Deleted:        true,
+			Reason:         condition + ", which cannot be checked now: " + explain(err).detail,
+			MayHaveVolumes: true,
 		}
 	}
 	return preview
 }
 
-func (c *Controller) previewNamespace(ctx context.Context, row *fsmpb.Certificate) (NamespaceFate, error) {
+func (c *Controller) previewNamespace(
+	ctx context.Context, row *fsmpb.Certificate, withVolumes bool,
+) (NamespaceFate, error) {
 	w, err := c.worker(ctx, clusterOf(row))
 	if err != nil {
 		return NamespaceFate{}, err
@@ -81,18 +97,20 @@ func (c *Controller) previewNamespace(ctx context.Context, row *fsmpb.Certificat
 		return NamespaceFate{Deleted: true, Reason: alreadyDeleting}, nil
 	}
 	_, usedBy := w.mergedNamespaceMeta(view, n.Name, cloudName{row.GetProject(), row.GetCloud()})
-	kept, err := w.reasonToKeep(ctx, conn, view, n, usedBy)
-	if err != nil || kept != "" {
-		return NamespaceFate{Reason: kept}, err
+	kept, err := w.reasonToKeep(ctx, conn, view, n, usedBy, withVolumes)
+	if err == nil && kept.forVolumes {
+		// If the preview has run out of time, the removal may still be able to list the claims.
+		err = ctx.Err()
+	}
+	if err != nil || kept.text != "" {
+		return NamespaceFate{Reason: kept.text, MayHaveVolumes: kept.forVolumes}, err
 	}
 	preview := NamespaceFate{Deleted: true}
-	claims, err := conn.metadata.Resource(volumeClaims).Namespace(n.Name).List(ctx, metav1.ListOptions{})
-	if err != nil {
-		preview.Reason = "its volume claims cannot be listed: " + explain(err).detail
-		return preview, nil
+	if withVolumes {
+		preview.VolumeClaims, err = conn.volumeClaims(ctx, n.Name)
 	}
-	for i := range claims.Items {
-		preview.VolumeClaims = append(preview.VolumeClaims, claims.Items[i].Name)
+	if err != nil {
+		preview.Reason = claimsUnknown(err)
 	}
 	return preview, nil
 }

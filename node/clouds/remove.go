@@ -34,7 +34,7 @@ func (t *cloudTask) remove(ctx context.Context, c *clusterConnection) error {
 	kept := ""
 	foreign, err := t.worker.isForeign(ctx, c, cloud)
 	if err == nil && !foreign {
-		kept, err = t.worker.releaseNamespace(ctx, c, cloud.GetNamespace())
+		kept, err = t.worker.releaseNamespace(ctx, c, cloud.GetNamespace(), t.mayDeleteVolumes())
 	}
 	if err != nil {
 		return err
@@ -49,6 +49,13 @@ func (t *cloudTask) remove(ctx context.Context, c *clusterConnection) error {
 	t.worker.checkDriftSoon()
 	t.worker.log.Info("logical cloud removed from cluster", t.logAttrs()...)
 	return nil
+}
+
+// mayDeleteVolumes reads the current state, because an operator can give or withdraw that order
+// while the cloud's other objects are being deleted.
+func (t *cloudTask) mayDeleteVolumes() bool {
+	_, row, cloud, ok := t.current()
+	return ok && wantsRemoval(row) && fsm.MayDeleteVolumes(cloud, row)
 }
 
 // removalObservation builds the progress report that marks a cloud's removal from the cluster as

@@ -34,8 +34,15 @@ var (
 		{group: certificates.GroupName, resource: "certificatesigningrequests/approval", verbs: "update"},
 		{group: certificates.GroupName, resource: "signers", name: certificate.Signer, verbs: "approve"},
 	}
-	defaultsRights = []right{{resource: "limitranges", verbs: manageVerbs}}
-	tokenRights    = []right{
+	// optionalRights are those whose lack a check only notes.
+	optionalRights = []struct {
+		purpose string
+		rights  []right
+	}{
+		{"for clouds with default requests or limits", []right{{resource: "limitranges", verbs: manageVerbs}}},
+		{"to delete the namespaces that clouds leave", []right{{resource: volumeClaims.Resource, verbs: "list"}}},
+	}
+	tokenRights = []right{
 		{resource: "serviceaccounts", namespace: AccountNamespace, verbs: manageVerbs},
 		{resource: "serviceaccounts/token", namespace: AccountNamespace, verbs: "create"},
 	}

@@ -23,10 +23,14 @@ func updateDialog(r Request) (*Dialog, error) {
 		Text: "The cloud is applied to its clusters again. Denied and failed certificates are requested again.",
 	}
 	d.run = func(form url.Values) error {
-		if len(d.Choices) > 0 && form.Get("choice") != choiceConfirmed {
-			return r.Invoke(http.MethodPost, path+"/update?keepNamespace=true", nil, nil)
+		query := "?keepNamespace=true"
+		switch {
+		case len(d.Choices) == 0:
+			query = ""
+		case form.Get("choice") == choiceConfirmed:
+			query = "?deleteNamespace=true"
 		}
-		return r.Invoke(http.MethodPost, path+"/update", nil, nil)
+		return r.Invoke(http.MethodPost, path+"/update"+query, nil, nil)
 	}
 	if len(status.PendingChanges) == 0 {
 		return d, nil
@@ -66,7 +70,7 @@ func (d *Dialog) offerToKeep(k *fsmpb.LogicalCloud, left string) {
 		},
 		{
 			Value: choiceConfirmed, Label: "Delete namespace " + k.GetNamespace(), Disabled: k.GetKeepNamespace(),
-			Text: "This happens only if Keysteward created the namespace, and the cloud does not set keepNamespace.",
+			Text: "This happens only if Keysteward created the namespace, and nobody has asked to keep it.",
 		},
 	}
 	d.Danger.Optional = true

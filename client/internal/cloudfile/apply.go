@@ -47,13 +47,22 @@ func (p *Plan) Apply(ctx context.Context) error {
 		failures = append(failures, err)
 	}
 	if p.Action != "" {
-		_, err := p.client.ActWith(ctx, p.Project, p.Cloud, p.Action, client.ActOptions{KeepNamespace: p.keepNamespace})
+		_, err := p.client.ActWith(ctx, p.Project, p.Cloud, p.Action, p.actOptions(len(failures) > 0))
 		if err == nil && len(failures) > 0 {
 			err = errors.New(outcome)
 		}
 		failures = append(failures, err)
 	}
 	return errors.Join(failures...)
+}
+
+// actOptions returns the options of the plan's action. After a rejected change, the cloud may still
+// have a keepNamespace: false that the document has taken back.
+func (p *Plan) actOptions(rejected bool) client.ActOptions {
+	if rejected && deletesVolumes(p.old.Spec.LogicalCloudSpec) && !deletesVolumes(p.wanted.Spec.LogicalCloudSpec) {
+		return client.ActOptions{KeepNamespace: true}
+	}
+	return p.removal
 }
 
 // rollBack restores the cloud's settings after a rejected change, but keeps the removals of users,
@@ -87,7 +96,7 @@ func onlyRemovals(cloud wire.LogicalCloud, wanted wire.LogicalCloudSpec) wire.Lo
 		users = []string{placeholderUser}
 	}
 	SetUsers(s, users)
-	if keepsNamespace(wanted) {
+	if !deletesVolumes(wanted) {
 		s.KeepNamespace = wanted.KeepNamespace
 	}
 	s.Groups = intersection(old.Groups, wanted.Groups)
@@ -174,7 +183,8 @@ func PlanOthers(ctx context.Context, c *client.Client, wanted []*Cloud, o Option
 }
 
 func planRemoval(c *client.Client, project string, cloud wire.LogicalCloud, o Options) *Plan {
-	p := &Plan{Project: project, Cloud: cloud.Metadata.Name, client: c, keepNamespace: o.KeepNamespace}
+	p := &Plan{Project: project, Cloud: cloud.Metadata.Name, client: c}
+	p.removal = o.removalOf(cloud.Spec)
 	p.Changes = []document.Change{{Operation: document.Remove, Kind: "cloud", Name: p.Cloud}}
 	state := cloud.Status.State
 	unfinished := state == wire.CloudStateTerminating || state == wire.CloudStateTerminateFailed
@@ -182,8 +192,8 @@ func planRemoval(c *client.Client, project string, cloud wire.LogicalCloud, o Op
 	if !IsLive(state) && !savesNamespace {
 		return p
 	}
-	effect := "deletes namespace " + cloud.Spec.Namespace + " with its content, where Keysteward created it" + howToKeep
-	if o.KeepNamespace || keepsNamespace(cloud.Spec) {
+	effect := "deletes namespace " + cloud.Spec.Namespace + deletionTerms(p.removal, cloud.Spec)
+	if p.removal.KeepNamespace {
 		effect = "keeps namespace " + cloud.Spec.Namespace + " with its content"
 	}
 	p.Action = client.Terminate

@@ -121,12 +121,14 @@ func (c *Cloud) object() wire.LogicalCloud {
 
 func keepsNamespace(s wire.LogicalCloudSpec) bool { return s.KeepNamespace != nil && *s.KeepNamespace }
 
-// withStoredKeep returns a copy of the document that has the stored keepNamespace, unless the
-// document changes that field. Servers omit the field if it is false, so false in a document must
-// count as equal to a missing field in the stored cloud.
+func deletesVolumes(s wire.LogicalCloudSpec) bool { return s.KeepNamespace != nil && !*s.KeepNamespace }
+
+// withStoredKeep returns a copy of the document that has a stored keepNamespace: true, unless the
+// document sets that field. A stored false is not carried over: it lasts only while the document
+// has it.
 func (c *Cloud) withStoredKeep(stored wire.LogicalCloudSpec) *Cloud {
 	completed := *c
-	if keep := c.Spec.KeepNamespace; keep == nil || *keep == keepsNamespace(stored) {
+	if c.Spec.KeepNamespace == nil && keepsNamespace(stored) {
 		completed.Spec.KeepNamespace = stored.KeepNamespace
 	}
 	return &completed

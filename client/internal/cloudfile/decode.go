@@ -10,7 +10,7 @@ import (
 )
 
 var syntax = document.Syntax{Name: "the cloud", ShortForm: shortForm, UnsafeIfEmpty: map[string]string{
-	"spec.keepNamespace":     "a new cloud's namespace would be deleted with the cloud",
+	"spec.keepNamespace":     "a new cloud's namespace could be deleted with the cloud",
 	"spec.clusters":          "the cloud would leave all its clusters",
 	"spec.quotas":            "the cloud would have no quota",
 	"spec.defaultLimits":     "containers would get no limits",

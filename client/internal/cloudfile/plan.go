@@ -26,9 +26,9 @@ type Plan struct {
 	old, wanted *Cloud
 	// state is empty if the cloud does not exist.
 	state wire.CloudState
-	// keepNamespace is sent with the action, so that the namespace is kept even if the server
-	// rejects the change to the cloud's own keepNamespace field.
-	keepNamespace bool
+	// removal is sent with the action. It keeps the namespace even if the server rejects the change
+	// to the cloud's own keepNamespace field.
+	removal client.ActOptions
 	// savesNamespace is set if an unfinished termination must first be told to keep the namespace.
 	savesNamespace bool
 }
@@ -39,6 +39,14 @@ type Options struct {
 	Prune bool
 	// KeepNamespace keeps the namespace wherever a cloud is removed.
 	KeepNamespace bool
+	// DeleteNamespace deletes the namespace even if it has volume claims, unless it is to be kept.
+	DeleteNamespace bool
+}
+
+// removalOf returns the options for the removals of a cloud with this spec.
+func (o Options) removalOf(s wire.LogicalCloudSpec) client.ActOptions {
+	keeps := o.KeepNamespace || keepsNamespace(s)
+	return client.ActOptions{KeepNamespace: keeps, DeleteNamespace: o.DeleteNamespace && !keeps}
 }
 
 // Name returns PROJECT/CLOUD.
@@ -61,9 +69,11 @@ func NewPlan(ctx context.Context, c *client.Client, wanted *Cloud, o Options) (*
 		return nil, fmt.Errorf("%s: %w", wanted.Path(), err)
 	}
 	p.wanted = wanted.withStoredKeep(p.old.Spec.LogicalCloudSpec)
-	keeps := o.KeepNamespace || keepsNamespace(p.wanted.Spec.LogicalCloudSpec)
-	p.keepNamespace = keeps && IsLive(p.state)
-	if keeps && !keepsNamespace(p.old.Spec.LogicalCloudSpec) {
+	removal := o.removalOf(p.wanted.Spec.LogicalCloudSpec)
+	if IsLive(p.state) {
+		p.removal = removal
+	}
+	if removal.KeepNamespace && !keepsNamespace(p.old.Spec.LogicalCloudSpec) {
 		p.keepInRemovals(status.Clusters)
 	}
 	// The server checks permissions against the cloud's users and clusters, so changes to users and
@@ -154,9 +164,13 @@ func (p *Plan) keepInRemovals(clusters []wire.CloudClusterStatus) {
 // them in Keysteward, but they have not reached the Kubernetes clusters yet. Applying the plan
 // rolls them out too, so the user should see them.
 func (p *Plan) addPending(pending []wire.CloudChange) {
+	var terms string
+	if !p.removal.KeepNamespace {
+		terms = deletionTerms(p.removal, p.wanted.Spec.LogicalCloudSpec)
+	}
 	var details []string
 	for _, c := range pending {
-		details = append(details, Describe(c, p.keepNamespace))
+		details = append(details, describe(c, terms))
 	}
 	if len(details) > 0 {
 		p.add(document.Modify, "pending changes of", p.Cloud, details, nil, nil)
@@ -164,8 +178,16 @@ func (p *Plan) addPending(pending []wire.CloudChange) {
 }
 
 // Describe returns a text such as "permission pods removed". It warns if the change can delete a
-// namespace. kept is set if the namespace is known to be kept.
-func Describe(c wire.CloudChange, kept bool) string {
+// namespace.
+func Describe(c wire.CloudChange) string {
+	return describe(
+		c,
+		", if Keysteward created it and it has no volume claims; with keepNamespace: false, also if it has some (--keep-namespace keeps it)",
+	)
+}
+
+// describe is [Describe] with the terms of a deletion, which are empty if the namespace is kept.
+func describe(c wire.CloudChange, terms string) string {
 	if c.Kind == wire.CloudChangeRestore {
 		return document.EndsDispute
 	}
@@ -173,13 +195,20 @@ func Describe(c wire.CloudChange, kept bool) string {
 		return c.Kind + " " + c.Change
 	}
 	text := c.Kind + " " + c.Name + " " + c.Change
-	if c.Kind == "reference" && c.Change != "added" && !kept {
-		text += ": the update DELETES the namespace in its former cluster, if Keysteward created it" + howToKeep
+	if c.Kind == "reference" && c.Change != "added" && terms != "" {
+		text += ": the update DELETES the namespace in its former cluster" + terms
 	}
 	return text
 }
 
-const howToKeep = " (to keep the namespace, use --keep-namespace or the field keepNamespace)"
+// deletionTerms ends a sentence about the deletion of a namespace that is not to be kept.
+func deletionTerms(o client.ActOptions, s wire.LogicalCloudSpec) string {
+	if o.DeleteNamespace || deletesVolumes(s) {
+		return " with all its volumes, if Keysteward created it and no other cloud can be using it"
+	}
+	return ", if Keysteward created it, no other cloud can be using it, and it has no volume claims " +
+		"(--keep-namespace keeps it anyway; --delete-namespace deletes it with its volumes)"
+}
 
 func (p *Plan) compareCloud() {
 	wanted := p.wanted.object()
@@ -207,11 +236,9 @@ func (p *Plan) compareClusters(ctx context.Context, prune bool) {
 		if !existed || sameCluster {
 			continue
 		}
-		effect := fmt.Sprintf(
-			"deletes namespace %s in %s/%s with its content, "+
-				"if Keysteward created it and no other cloud can be using it",
-			p.old.Spec.Namespace, was.Provider, was.Cluster) + howToKeep
-		if p.keepNamespace {
+		effect := fmt.Sprintf("deletes namespace %s in %s/%s", p.old.Spec.Namespace, was.Provider, was.Cluster) +
+			deletionTerms(p.removal, p.wanted.Spec.LogicalCloudSpec)
+		if p.removal.KeepNamespace {
 			effect = fmt.Sprintf("withdraws access in %s/%s, and keeps namespace %s",
 				was.Provider, was.Cluster, p.old.Spec.Namespace)
 		}

@@ -64,6 +64,7 @@ func allButApproval() []rbac.PolicyRule {
 	all := []string{"*"}
 	return []rbac.PolicyRule{
 		{APIGroups: []string{core.GroupName}, Resources: []string{"namespaces", "resourcequotas", "pods"}, Verbs: all},
+		{APIGroups: []string{core.GroupName}, Resources: []string{"persistentvolumeclaims"}, Verbs: []string{"list"}},
 		{
 			APIGroups: []string{rbac.GroupName},
 			Resources: []string{"roles", "rolebindings", "clusterroles", "clusterrolebindings"},

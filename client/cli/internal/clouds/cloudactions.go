@@ -38,21 +38,17 @@ changes nothing, except that it retries after a failure, as update does.`),
 			`Apply the pending changes of a logical cloud to its clusters: see "keysteward clouds
 status". Keys and valid certificates do not change; denied or failed certificates are
 requested again. If a cluster reference was deleted, the cloud is removed from that cluster.
-That DELETES its namespace there with all volumes, unless you give --keep-namespace or the
-cloud has keepNamespace.`),
+Its namespace there is kept or deleted as with terminate.`),
 		actionCommand(a, client.Terminate, "Remove a logical cloud from its clusters",
 			`Remove a logical cloud from its clusters. Its key and certificates are deleted at once, and
 then the objects that were applied.
 
 Use this command when the cloud's users no longer need access.
 
-WARNING: if Keysteward created the namespace, it is DELETED with all its workloads and
-volumes. The command does not ask for confirmation.
-
-Steps:
- 1. Run this command with --dry-run to see what it would delete.
- 2. Run it without --dry-run. To keep the namespace, add --keep-namespace, or first set
-    keepNamespace in the cloud.`),
+A namespace that has volume claims is kept, and its workloads continue to run. Any other
+namespace that Keysteward created is deleted with its content. --keep-namespace keeps it in
+any case. --delete-namespace, or keepNamespace: false in the cloud, deletes it with its
+volumes. --dry-run shows what would happen.`),
 		actionCommand(a, client.RotateKey, "Rotate the key of a logical cloud's user",
 			`Rotate the key of a logical cloud's user, and issue new certificates. The cloud must be
 instantiated. Kubeconfigs with the old key stop working as soon as the clusters have the
@@ -81,6 +77,7 @@ code is 1 after a failure, and 3 after a timeout. Interrupting does not stop the
 	// namespace.
 	if action != client.RotateKey {
 		addKeepNamespace(cmd, &f.options.KeepNamespace)
+		addDeleteNamespace(cmd, &f.options.DeleteNamespace)
 	}
 	if action == client.Update {
 		addAdoptNamespace(cmd, &f.adoptions)
@@ -149,10 +146,24 @@ func (f *cloudActionFlags) start(
 	case f.action == client.Instantiate && status.State == wire.CloudStateInstantiateFailed:
 		status, err = c.ActWith(ctx, project, cloud, client.Update, f.options)
 		return status, true, err
+	case f.action == client.Terminate && f.options.DeleteNamespace && hasRemarks(status):
+		return status, false, fmt.Errorf(
+			"logical cloud %s/%s is already %s, and its namespace was kept: delete the namespace with kubectl",
+			project,
+			cloud,
+			status.State,
+		)
 	case f.action == client.Instantiate && live, f.action == client.Terminate && !live:
 		return status, false, nil
 	}
 	return status, false, refusal
+}
+
+// hasRemarks reports whether a cloud has remarks. Those of a terminated cloud name what was kept.
+func hasRemarks(s wire.LogicalCloudStatus) bool {
+	return slices.ContainsFunc(s.Clusters, func(c wire.CloudClusterStatus) bool {
+		return len(valueOrZero(c.Remarks)) > 0
+	})
 }
 
 // awaitCloud prints the progress in each Kubernetes cluster until an action is done. Then it prints
@@ -261,12 +272,30 @@ func reasonSuffix(r wire.WaitReason) string {
 	return ": " + r.Message + " (" + r.Code + ")"
 }
 
-const keepNamespaceFlag = "keep-namespace"
+const (
+	keepNamespaceFlag   = "keep-namespace"
+	deleteNamespaceFlag = "delete-namespace"
+)
 
 // addKeepNamespace adds --keep-namespace. Every command that can delete a namespace has this flag.
 func addKeepNamespace(cmd *cobra.Command, keep *bool) {
 	cmd.Flags().BoolVar(keep, keepNamespaceFlag, false,
 		"keep the namespace and its content in clusters from which a cloud is removed")
+}
+
+// addDeleteNamespace adds --delete-namespace to a command that has --keep-namespace. The flag has
+// no environment variable, so that each deletion of volumes is asked for.
+func addDeleteNamespace(cmd *cobra.Command, deletes *bool) {
+	cmd.Flags().BoolVar(deletes, deleteNamespaceFlag, false,
+		"delete the namespace even if it has volume claims, in clusters from which a cloud is removed")
+	kit.WithoutVariable(cmd, deleteNamespaceFlag)
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if keeps, _ := cmd.Flags().GetBool(keepNamespaceFlag); keeps && *deletes {
+			return kit.Usagef("--keep-namespace and --delete-namespace contradict each other: give only one")
+		}
+		return run(cmd, args)
+	}
 }
 
 // showTermination implements terminate --dry-run.

@@ -39,8 +39,8 @@ clouds get PROJECT CLOUD -o yaml" writes such a file:
     defaultLimits: {memory: 256Mi}
 
 Users, permissions and quotas that a file does not name are removed. Removing a cloud from a
-cluster needs --prune. Without keepNamespace or --keep-namespace, that DELETES the namespace
-there with all its volumes, if Keysteward created it.
+cluster needs --prune. The namespace there is kept if it has volume claims: see "keysteward
+clouds terminate --help".
 
 The files can also have pools of validator keys, as from "keysteward pools get NAME -o yaml".
 Settings that a file does not name are removed. Pools are never pruned.
@@ -92,6 +92,7 @@ func ApplyCommand(a *kit.App) *cobra.Command {
 	flags.BoolVar(&f.all, "all", false, "with --prune: terminate and delete all other clouds of the same projects")
 	flags.BoolVar(&f.wait, "wait", true, "wait until the clusters have the changes")
 	addKeepNamespace(cmd, &f.options.KeepNamespace)
+	addDeleteNamespace(cmd, &f.options.DeleteNamespace)
 	_ = cmd.MarkFlagFilename("file")
 	kit.WithoutVariable(cmd, "prune")
 	kit.WithoutVariable(cmd, "all")

@@ -35,11 +35,14 @@ func (f *cloudChange) addTo(cmd *cobra.Command, planned bool) {
 		return // The command already has this flag, which sets the cloud's keepNamespace field.
 	}
 	addKeepNamespace(cmd, &f.options.KeepNamespace)
+	addDeleteNamespace(cmd, &f.options.DeleteNamespace)
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if kit.OnCommandLine(cmd, keepNamespaceFlag) && !f.update {
-			return kit.Usagef("--keep-namespace needs --update: " +
-				"add that flag, or give --keep-namespace to keysteward clouds update later")
+		for _, flag := range []string{keepNamespaceFlag, deleteNamespaceFlag} {
+			if kit.OnCommandLine(cmd, flag) && !f.update {
+				return kit.Usagef(
+					"--%s needs --update: add that flag, or give --%[1]s to keysteward clouds update later", flag)
+			}
 		}
 		return run(cmd, args)
 	}
@@ -83,6 +86,9 @@ func (f *cloudChange) finish(
 		flags := "--wait"
 		if f.options.KeepNamespace {
 			flags += " --" + keepNamespaceFlag
+		}
+		if f.options.DeleteNamespace {
+			flags += " --" + deleteNamespaceFlag
 		}
 		return fmt.Errorf("the change is stored; continue with keysteward clouds update %s %s %s: %w",
 			project, cloud, flags, err)

@@ -40,7 +40,7 @@ func (f *cloudFields) addTo(cmd *cobra.Command) {
 	flags.StringArrayVar(&f.annotations, "annotation", nil,
 		"namespace annotation, such as contact=web@example.org; repeat the flag for each; '': none")
 	flags.BoolVar(&f.keepNamespace, keepNamespaceFlag, false,
-		"keep the namespace and its content whenever the cloud is removed from a cluster; =false turns this off")
+		"keep the namespace whenever the cloud is removed from a cluster; =false: delete it even with volume claims")
 	kit.WithoutVariable(cmd, keepNamespaceFlag)
 	flags.StringSliceVar(&f.requests, "default-requests", nil,
 		"default resource requests of containers, such as cpu=100m; '': none")

@@ -173,7 +173,7 @@ func pendingNotes(s wire.LogicalCloudStatus) []string {
 	lines := []string{fmt.Sprintf("pending changes (to apply them, run keysteward clouds update %s %s):",
 		s.Project, s.Cloud)}
 	for _, change := range s.PendingChanges {
-		lines = append(lines, "  "+cloudfile.Describe(change, false))
+		lines = append(lines, "  "+cloudfile.Describe(change))
 	}
 	return lines
 }
