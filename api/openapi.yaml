@@ -1335,7 +1335,8 @@ paths:
         | `end` | Problem | the credential was revoked or has expired; the stream ends |
 
         Only admins and auditors see events about tokens, key-encryption keys and the seed. Limited callers
-        see those of their namespaces and projects, and changes of leader. A node serves 2,000
+        see those of their namespaces, projects and pools, of the pauses that they can list, and changes
+        of leader. A node serves 2,000
         streams (503 `overloaded`), and closes one that is not read for 10 seconds. Roles: admin, operator, auditor, viewer.
       parameters:
         - name: Last-Event-ID

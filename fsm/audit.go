@@ -24,8 +24,8 @@ const auditedVersion = 2
 // isAudited reports whether the current command writes audit records of the current format.
 func (w *entryTxn) isAudited() bool { return w.cmd.GetVersion() >= auditedVersion }
 
-// record adds an audit record about a change.
-func (w *entryTxn) record(action auditaction.Action, object, detail string) {
+// record adds an audit record about a change. For podPools, see [entryTxn.podPoolsFor].
+func (w *entryTxn) record(action auditaction.Action, object, detail string, podPools ...string) {
 	if !w.isAudited() {
 		w.appendAuditRecord(&fsmpb.Audit{
 			Caller: plainCaller(w.cmd.GetCaller()),
@@ -35,14 +35,15 @@ func (w *entryTxn) record(action auditaction.Action, object, detail string) {
 		})
 		return
 	}
-	w.recordWhole(action, truncate(object), truncate(detail))
+	w.recordWhole(action, truncate(object), truncate(detail), podPools...)
 }
 
 // recordWhole adds a record of the current format. The caller has limited the texts.
-func (w *entryTxn) recordWhole(action auditaction.Action, object, detail string) {
+func (w *entryTxn) recordWhole(action auditaction.Action, object, detail string, podPools ...string) {
 	w.appendAuditRecord(&fsmpb.Audit{
 		Version: audit.Version, Term: w.term, Caller: w.auditCaller(),
 		Action: truncate(action.Name()), Object: object, Detail: detail, Outcome: audit.OutcomeDone,
+		PodPools: podPools,
 	})
 }
 
@@ -54,10 +55,12 @@ func actionOf(a *fsmpb.Audit) auditaction.Action { return auditaction.Named(a.Ge
 // text. Under the rule [recordsListKeys] it also lists the keys' ordinals, the numbers that
 // identify them within the cluster. If the ordinals do not fit, the keys are divided among several
 // records, each of which is complete in itself.
-func (w *entryTxn) recordKeys(action auditaction.Action, object string, pubkeys [][]byte, text string) {
+func (w *entryTxn) recordKeys(
+	action auditaction.Action, object string, pubkeys [][]byte, text string, podPools ...string,
+) {
 	summary := plural(len(pubkeys), "key") + text
 	if !w.follows(recordsListKeys) {
-		w.record(action, object, summary)
+		w.record(action, object, summary, podPools...)
 		return
 	}
 	ordinals := make([]uint32, len(pubkeys))
@@ -65,7 +68,7 @@ func (w *entryTxn) recordKeys(action auditaction.Action, object string, pubkeys 
 		ordinals[i] = w.key(pubkey).GetOrdinal()
 	}
 	for list, n := range audit.SplitKeyList(ordinals, maxStoredText-len(summary)) {
-		w.record(action, object, plural(n, "key")+text+list)
+		w.record(action, object, plural(n, "key")+text+list, podPools...)
 	}
 }
 
@@ -152,6 +155,7 @@ func (w *entryTxn) appendAuditRecord(a *fsmpb.Audit) {
 	if w.isAudited() {
 		a.RequestId = truncate(a.GetRequestId())
 	}
+	a.PodPools = w.podPoolsFor(a)
 	a.Hash = w.auditSum(a)
 	log := w.mutableAuditLog()
 	log.records = append(log.records, a)

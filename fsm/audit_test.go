@@ -125,7 +125,8 @@ func TestAuditHashCoversEveryField(t *testing.T) {
 	walk := func(name string, m protoreflect.Message, base func() (*fsmpb.Audit, protoreflect.Message)) {
 		for i := range m.Descriptor().Fields().Len() {
 			f := m.Descriptor().Fields().Get(i)
-			if n := f.Name(); n == "hash" || n == "version" || n == "caller" {
+			// Verifiers never get pod_pools, which only decides who sees the record's event.
+			if n := f.Name(); n == "hash" || n == "version" || n == "caller" || n == "pod_pools" {
 				continue
 			}
 			a, at := base()

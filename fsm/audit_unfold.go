@@ -68,8 +68,12 @@ func (v *View) Unfold(a *fsmpb.Audit) iter.Seq[*fsmpb.Audit] {
 				}
 			}
 		case isAboutPods(a):
-			for _, t := range TargetsIn(a) {
-				if !yield(withSubject(a, TargetName(t), a.GetDetail())) {
+			for i, t := range TargetsIn(a) {
+				one := withSubject(a, TargetName(t), a.GetDetail())
+				if pools := a.GetPodPools(); i < len(pools) {
+					one.PodPools = pools[i : i+1]
+				}
+				if !yield(one) {
 					return
 				}
 			}
@@ -77,6 +81,21 @@ func (v *View) Unfold(a *fsmpb.Audit) iter.Seq[*fsmpb.Audit] {
 			yield(a)
 		}
 	}
+}
+
+// FoldPods joins some of the records that [View.Unfold] has yielded for the pause of several pods.
+func FoldPods(parts []*fsmpb.Audit) *fsmpb.Audit {
+	if len(parts) == 1 {
+		return parts[0]
+	}
+	var pods, pools []string
+	for _, one := range parts {
+		pods = append(pods, strings.TrimPrefix(one.GetObject(), podPrefix))
+		pools = append(pools, one.GetPodPools()...)
+	}
+	a := withSubject(parts[0], podsPrefix+strings.Join(pods, podSeparator), parts[0].GetDetail())
+	a.PodPools = pools
+	return a
 }
 
 // HasObject returns a test for whether a record has this object, or lists it.

@@ -26,7 +26,7 @@ var partialCopies = map[string]string{
 
 	// These begin a new row, which must not take over the other fields unchecked.
 	"countLosses: Pod":            "Uid",
-	"createToken: Token":          "Cloud User Pod MaxKeys Pools ExtendedWallMs Suspended Revoked",
+	"createToken: Token":          "Cloud User Pod MaxKeys Pools ExtendedWallMs Allowance Suspended Revoked",
 	"endRestoreQuarantine: Proof": "Second Check ActiveEpoch RanElsewhere",
 	"keepAccounts: Account":       "Stop ResumedNonce GivenUp UnknownForks",
 	"openAccount: Account":        "Stop ResumedNonce GivenUp UnknownForks",
@@ -34,7 +34,7 @@ var partialCopies = map[string]string{
 	"removeRow: Certificate": "RequestName RequestUid Pem Serial NotBeforeWallMs NotAfterWallMs " +
 		"RenewWallMs Wanted Applied Code Detail UserOnly AccountRevision RejectedSerial " +
 		"RejectedWallMs Remarks DeleteNamespace",
-	"withSubject: Audit": "Hash",
+	"withSubject: Audit": "Hash PodPools",
 }
 
 var copyName = regexp.MustCompile(`^([cC]opy|[cC]lone)[A-Z]`)

@@ -78,7 +78,7 @@ func (w keyTxn) allocateKeys(c keyRequest) Result {
 		answer.Withheld = w.gate().refuseKeystores(answer.Allocation)
 	}
 	if answer.Withheld == nil {
-		w.record(auditaction.KeyDisclose, p.FullName(),
+		w.recordPod(auditaction.KeyDisclose, answer.Allocation,
 			plural(len(answer.Allocation.GetKeys()), "key")+w.holderText(answer.Allocation))
 	}
 	return Result{Value: answer}
@@ -144,7 +144,7 @@ func (w keyTxn) requestKeys(c keyRequest, want uint32) {
 	r.Pool = c.pool
 	requestText := plural(int(keys), "key") + w.textIfAudited(", UID %s", p.GetUid())
 	if old == nil && firstUnfilled(w.txn, c.pool) == nil && countFree(w.txn, c.pool, int(want)) == int(want) {
-		w.record(auditaction.AllocationRequest, p.FullName(), requestText)
+		w.recordPod(auditaction.AllocationRequest, r, requestText)
 		w.grantFreeKeys(r)
 		w.assignKeys()
 		return
@@ -152,7 +152,7 @@ func (w keyTxn) requestKeys(c keyRequest, want uint32) {
 	mustInsert(w.txn, tableRequests, r)
 	w.markPoolChanged(c.pool)
 	w.trimReservations(r)
-	w.record(auditaction.AllocationRequest, p.FullName(), requestText)
+	w.recordPod(auditaction.AllocationRequest, r, requestText)
 	w.assignKeys()
 	w.grantIfReady(w.request(p))
 }
@@ -201,7 +201,8 @@ func (w keyTxn) storeGrant(r *fsmpb.Request, a *fsmpb.Allocation) {
 	w.signing().rememberRemote(a)
 	w.raiseKeysLeft(a)
 	granted := a.GetKeys()[count32(a.GetKeys())-r.GetWant():]
-	w.recordKeys(auditaction.AllocationGrant, r.GetPod().FullName(), granted, w.holderText(a))
+	w.recordKeys(auditaction.AllocationGrant, r.GetPod().FullName(), granted, w.holderText(a),
+		w.view().PoolName(a.GetPool()))
 }
 
 // requestFromPredecessor stores the request of a pod while an earlier pod with the same name still
@@ -243,7 +244,7 @@ func (w keyTxn) requestFromPredecessor(held *fsmpb.Allocation, c keyRequest) {
 	}
 	mustInsert(w.txn, tableRequests, r)
 	w.trimReservations(r)
-	w.record(auditaction.AllocationRequest, p.FullName(),
+	w.recordPod(auditaction.AllocationRequest, r,
 		plural(int(n), "key")+w.textIfAudited(", UID %s", p.GetUid())+", behind UID "+held.GetPod().GetUid())
 	if held.GetProof() != nil && w.successorTakesAll(held) {
 		w.endQuarantine(held)
@@ -279,7 +280,7 @@ func (w keyTxn) resumeHolding(a *fsmpb.Allocation) *fsmpb.Allocation {
 		w.putKey(k)
 	}
 	mustInsert(w.txn, tableAllocations, a)
-	w.record(auditaction.AllocationWake, a.GetPod().FullName(), plural(len(a.GetKeys()), "key")+w.holderText(a))
+	w.recordPod(auditaction.AllocationWake, a, plural(len(a.GetKeys()), "key")+w.holderText(a))
 	return a
 }
 
@@ -315,7 +316,7 @@ func (w keyTxn) recordRemoval(action auditaction.Action, a *fsmpb.Allocation, re
 			pubkeys = append(pubkeys, pubkey)
 		}
 	}
-	w.recordKeys(action, a.GetPod().FullName(), pubkeys, w.holderText(a))
+	w.recordKeys(action, a.GetPod().FullName(), pubkeys, w.holderText(a), w.view().PoolName(a.GetPool()))
 }
 
 // checkFreeKeys refuses a request that forbids new deposits (PoolOnly) if the pool's existing keys

@@ -323,7 +323,7 @@ func (w keyTxn) deleteRequest(r *fsmpb.Request) {
 	for _, pubkey := range r.GetReserved() {
 		w.unreserve(copyKey(w.key(pubkey)))
 	}
-	w.record(auditaction.AllocationWithdraw, r.GetPod().FullName(),
+	w.recordPod(auditaction.AllocationWithdraw, r,
 		plural(int(r.GetWant()), "key")+w.textIfAudited(", UID %s", r.GetPod().GetUid()))
 }
 

@@ -150,7 +150,7 @@ func (w keyTxn) useUpLostKeys(c keyRequest, subtracted uint32) {
 }
 
 func (w keyTxn) recordClearing(l *fsmpb.LostKeys, keys uint32) {
-	w.record(auditaction.AllocationClearLost, l.GetPod().FullName(),
+	w.recordPod(auditaction.AllocationClearLost, l,
 		plural(int(keys), "key")+" of pool "+w.view().PoolName(l.GetPool()))
 }
 

@@ -136,7 +136,7 @@ func (w keyTxn) quarantine(old *fsmpb.Allocation, reason releaseReason) {
 		a.State = fsmpb.AllocationState_ALLOCATION_STATE_RESTING
 		a.Fence = w.nextFence()
 		a.SinceWallMs = w.cmd.GetWallMs()
-		w.record(auditaction.AllocationRest, a.GetPod().FullName(),
+		w.recordPod(auditaction.AllocationRest, a,
 			plural(len(a.GetKeys()), "key")+w.holderText(a)+reasonSuffix(reason.code))
 	}
 	if reason.proof != nil && a.GetProof() == nil {
@@ -183,7 +183,7 @@ func (w keyTxn) recordProof(a *fsmpb.Allocation, reason releaseReason) {
 	for _, pubkey := range a.GetKeys() {
 		a.FreeAtMs = max(a.GetFreeAtMs(), w.key(pubkey).GetFreeAtMs())
 	}
-	w.record(auditaction.AllocationProof, a.GetPod().FullName(),
+	w.recordPod(auditaction.AllocationProof, a,
 		a.GetProof().GetKind().String()+" by "+a.GetProof().GetBy()+w.holderText(a))
 }
 
@@ -232,7 +232,8 @@ func (w keyTxn) endQuarantine(a *fsmpb.Allocation) {
 		}
 		keys[i] = k
 	}
-	w.recordKeys(auditaction.AllocationFree, a.GetPod().FullName(), a.GetKeys(), w.holderText(a))
+	w.recordKeys(auditaction.AllocationFree, a.GetPod().FullName(), a.GetKeys(), w.holderText(a),
+		w.view().PoolName(a.GetPool()))
 	w.free(keys)
 	// A successor may skip the wait for its predecessor, but not the wait for a signer outside the
 	// cluster.
@@ -294,7 +295,7 @@ func (w keyTxn) renewLease(c *fsmpb.RenewLease) Result {
 	a.LeaseWaitMs = min(c.GetWaitMs(), maxWaitMS)
 	mustInsert(w.txn, tableAllocations, a)
 	if old.GetLeaseUntilMs() == 0 {
-		w.record(auditaction.LeaseBegin, a.GetPod().FullName(),
+		w.recordPod(auditaction.LeaseBegin, a,
 			plural(len(a.GetKeys()), "key")+w.holderText(a))
 	}
 	return Result{Value: a.GetLeaseUntilMs()}
@@ -446,6 +447,6 @@ func (w keyTxn) updateHolder(a, old *fsmpb.Allocation, o *fsmpb.PodObservation) 
 		return false
 	}
 	mustInsert(w.txn, tableAllocations, a)
-	w.record(action, a.GetPod().FullName(), detail)
+	w.recordPod(action, a, detail)
 	return true
 }

@@ -112,7 +112,7 @@ func (w poolTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 	case !isKnownState(fsmpb.PoolPod_State_name, int32(requested.GetState())):
 		if old != nil {
 			mustDelete(w.txn, tablePoolPods, old)
-			w.record(auditaction.PoolLeave, p.FullName(), pool.GetName()+", UID "+p.GetUid())
+			w.recordPod(auditaction.PoolLeave, old, pool.GetName()+", UID "+p.GetUid())
 		}
 		return Result{}
 	case old == nil:
@@ -153,7 +153,7 @@ func (w poolTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 	if m.GetState() == fsmpb.PoolPod_STATE_READY && m.GetWork() == fsmpb.PoolPod_WORK_WORKING {
 		detail += " and attesting"
 	}
-	w.record(auditaction.PoolPod, p.FullName(), detail)
+	w.recordPod(auditaction.PoolPod, m, detail)
 	return Result{}
 }
 

@@ -243,4 +243,8 @@ const (
 	lostKeysAreNotBought rule = DefaultsLevel
 	// The pause of a key that runs elsewhere keeps the reason of an operator who has paused it too.
 	findingsKeepOperatorsReasons rule = DefaultsLevel
+	// An audit record about pods stores their pools (audit_scope.go).
+	recordsStorePools rule = DefaultsLevel
+	// A token can share its creator's allowance of audit records.
+	tokensShareAllowances rule = DefaultsLevel
 )

@@ -95,6 +95,9 @@ func (w tokenTxn) createToken(c *fsmpb.CreateToken) Result {
 	if w.follows(poolsExist) {
 		t.Pools = requested.GetPools()
 	}
+	if w.follows(tokensShareAllowances) {
+		t.Allowance = truncate(requested.GetAllowance())
+	}
 	if isPodToken(requested, w.meta.GetFeatureLevel()) {
 		t.Pod = requested.GetPod()
 		t.MaxKeys = requested.GetMaxKeys()
@@ -108,6 +111,7 @@ func (w tokenTxn) createToken(c *fsmpb.CreateToken) Result {
 		repeated := proto.CloneOf(t)
 		repeated.CreatedWallMs = old.GetCreatedWallMs()
 		repeated.CreatedBy = old.GetCreatedBy()
+		repeated.Allowance = old.GetAllowance()
 		if proto.Equal(repeated, old) {
 			return Result{Value: old}
 		}

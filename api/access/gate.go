@@ -1,8 +1,8 @@
 // Package access authenticates and authorizes callers: access tokens (tokenfile.go), client
 // certificates (certificate.go), pod tokens (podtoken.go, podrules.go), roles and limits
 // (permit.go, caller.go), sessions (session.go, commandline.go), limits on wrong tokens
-// (logins.go), limits on what one credential may use (limits.go), and the log of denied requests
-// (attempts.go). Every request passes the [Gate].
+// (logins.go), limits on what one credential may use (limits.go, allowance.go), and the log of
+// denied requests (attempts.go). Every request passes the [Gate].
 package access
 
 import (
@@ -91,6 +91,7 @@ type Gate struct {
 	requestLimit *ratelimit.Buckets
 	logins       *loginLimiter
 	limits       credentialLimits
+	slowed       *slowedTable
 
 	denied   *prometheus.CounterVec // denied counts denied requests by reason.
 	attempts *attemptLog
@@ -112,7 +113,7 @@ func NewGate(cfg Config, state func() *fsm.View, registry prometheus.Registerer)
 	}
 	g := &Gate{
 		cfg: cfg, state: state, cookies: newCookies(cfg.SessionKey), logins: newLoginLimiter(), uses: newUseTable(),
-		attempts: newAttemptLog(),
+		attempts: newAttemptLog(), slowed: &slowedTable{callers: make(map[string]SlowedCaller)},
 		denied: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "keysteward_refused_callers_total",
 			Help: "Requests denied because of their caller or rate, by reason.",
@@ -121,7 +122,7 @@ func NewGate(cfg Config, state func() *fsm.View, registry prometheus.Registerer)
 	if cfg.Freshness == nil {
 		g.cfg.Freshness = unreplicatedFreshness{g}
 	}
-	g.limits = newCredentialLimits(cfg.LeaseDuration)
+	g.limits = newCredentialLimits(cfg.LeaseDuration, state)
 	if n := cfg.RateLimit; n > 0 {
 		g.requestLimit = ratelimit.New(float64(n), rateBurst*n)
 	}

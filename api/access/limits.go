@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/signerreason"
 	"github.com/keysteward/keysteward/node/ratelimit"
@@ -47,9 +48,12 @@ const (
 type credentialLimits struct {
 	memory           *ratelimit.Quota
 	reports, changes *ratelimit.Pods
+	records          *ledger
+	// lastRecords lets one change at a time use the end of an allowance.
+	lastRecords *ratelimit.Slots
 }
 
-func newCredentialLimits(lease time.Duration) credentialLimits {
+func newCredentialLimits(lease time.Duration, state func() *fsm.View) credentialLimits {
 	changes := float64(changesPerSecond)
 	if lease > 0 {
 		changes += changesPerLease / lease.Seconds()
@@ -58,6 +62,9 @@ func newCredentialLimits(lease time.Duration) credentialLimits {
 		memory:  ratelimit.NewQuota(CredentialMemory),
 		reports: ratelimit.NewPods(reportsPerSecond, reportsBurst, reportingPods),
 		changes: ratelimit.NewPods(changes, changesBurst, changingPods),
+
+		records:     newLedger(state),
+		lastRecords: ratelimit.NewSlots(1),
 	}
 }
 
@@ -101,8 +108,14 @@ func (h Holder) Reserve(bytes int64) (release func(), err error) {
 	return h.gate.Reserve(h.caller, bytes)
 }
 
-// LimitRate applies the API's rate limit to a request at the remote signer.
-func (h Holder) LimitRate() error { return h.gate.checkRateLimit(h.caller) }
+// LimitRate applies the API's rate limit and the allowance of audit records to a request for an
+// exit or a deposit at the remote signer.
+func (h Holder) LimitRate() error {
+	if err := h.gate.checkRateLimit(h.caller); err != nil {
+		return err
+	}
+	return h.gate.checkAllowance(h.caller, false)
+}
 
 // LimitReports counts a status report for the pod, and denies it if there are too many.
 func (h Holder) LimitReports(p *fsmpb.Pod) error {

@@ -32,6 +32,7 @@ type Uses struct {
 	OtherTokens  []TokenUse          `json:"otherTokens,omitempty"`
 	Certificates []CertificateUse    `json:"certificates,omitempty"`
 	Callers      []CallerCertificate `json:"callers,omitempty"`
+	Slowed       []SlowedCaller      `json:"slowed,omitempty"`
 	// Addresses says whether people's recent sessions had email addresses.
 	Addresses Addresses `json:"addresses,omitzero"`
 }
@@ -140,7 +141,7 @@ func (g *Gate) LastUse(id string) time.Time {
 // that no longer exist.
 func (g *Gate) Uses(view *fsm.View, now time.Time) Uses {
 	obsolete := g.uses.all()
-	uses := Uses{Addresses: g.Addresses()}
+	uses := Uses{Addresses: g.Addresses(), Slowed: g.SlowedCallers(now)}
 	var others []TokenUse
 	for t := range g.accessTokens(view) {
 		use, used := obsolete[t.caller.Credential]
@@ -193,6 +194,9 @@ func (u *useTable) prune(obsolete map[string]TokenUse, now time.Time) []Certific
 // reported.
 func (g *Gate) LearnUses(uses Uses) {
 	g.addresses.add(uses.Addresses)
+	for _, s := range uses.Slowed {
+		g.slowed.add(s)
+	}
 	for _, c := range uses.Callers {
 		g.uses.callers.add(c)
 	}

@@ -70,6 +70,11 @@ var (
 		alert: "KeystewardCertificateNotRenewed", runbook: "a-certificate-has-expired",
 		when: "a [client certificate in use](access.md#client-certificates) at the API, such as the administrator's, is in the last sixth of its life or has expired",
 	})
+	CallerSlowed = declare(Kind{
+		code: "caller-slowed", severity: "warning", area: "cluster",
+		alert: "KeystewardNeedsAttention", runbook: "by-alert",
+		when: "a caller with limits had to wait within the last hour, because she has used up her [allowance of audit records](audit.md#the-allowance-of-a-caller-with-limits)",
+	})
 	CertificateAuthority = declare(Kind{
 		code: "certificate-authority", severity: "critical", area: "cluster",
 		alert: "KeystewardNeedsAttention", runbook: "a-certificate-authority-is-unsuitable",

@@ -1,14 +1,12 @@
 package events
 
 import (
-	"cmp"
 	"encoding/hex"
 	"fmt"
 	"strings"
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/format"
 )
@@ -21,17 +19,6 @@ const (
 	// maxSearchedKeys limits the keys that a short prefix selects.
 	maxSearchedKeys = 100
 )
-
-// groupSentences replaces [sentences] for groups.
-var groupSentences = map[auditaction.Action]string{
-	auditaction.KeyExit:       "Exits were signed for {keys}",
-	auditaction.SigningPause:  "Signing was paused for {keys}",
-	auditaction.SigningResume: "The pause was lifted for {keys}",
-}
-
-func groupSentence(action auditaction.Action) string {
-	return cmp.Or(groupSentences[action], action.Title()+": "+markKeys)
-}
 
 // withVisibleKeys fills in the keys of a group that the caller sees.
 func (rd *reader) withVisibleKeys(r record) record {

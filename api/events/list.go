@@ -51,7 +51,8 @@ func (rd *reader) selectRecords(f Filter) iter.Seq[record] {
 	keys := searchedKeys(view, search)
 	return func(yield func(record) bool) {
 		for a := range newestFirst(view, min(end, cmp.Or(f.Before, end))) {
-			if area, _ := topicOf(a); (f.Area != "" && area != f.Area) || !f.hasPodOf(a) {
+			a = rd.withVisiblePods(a)
+			if (f.Area != "" && areaOf(a) != f.Area) || !f.hasPodOf(a) {
 				continue
 			}
 			a = rd.partFor(a, keys)
@@ -71,20 +72,11 @@ func (f Filter) hasPodOf(a *fsmpb.Audit) bool {
 }
 
 // podsOf returns NAMESPACE/NAME of each pod that the record, or its pause, is about.
-func podsOf(a *fsmpb.Audit) (names []string) {
-	noun := auditaction.Named(a.GetAction()).Noun()
-	if _, who := topicOf(a); who == podViewers || noun == "allocation" {
+func podsOf(a *fsmpb.Audit) []string {
+	if actionOf(a) == auditaction.AllocationDrop {
 		return []string{a.GetObject()}
 	}
-	if noun != "signing" {
-		return nil
-	}
-	for _, t := range fsm.TargetsIn(a) {
-		if t.GetScope() == fsmpb.PauseTarget_SCOPE_POD {
-			names = append(names, t.GetName())
-		}
-	}
-	return names
+	return fsm.PodsIn(a)
 }
 
 func (r record) mentions(rd *reader, lowerCase string) bool {

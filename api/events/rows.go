@@ -60,7 +60,12 @@ func Story(view *fsm.View, caller access.Caller, f Filter) (rows []Row, nextBefo
 
 // rowKind is equal for the records that can share a row. A refusal or failure never shares a row
 // with a success.
-type rowKind struct{ sentence, pool, refusal string }
+type rowKind struct{ sentence, rowSentence, pool, refusal string }
+
+var (
+	podIsReady = auditaction.PoolPod.StateSentence(auditaction.PodReady)
+	podAttests = auditaction.PoolPod.StateSentence(auditaction.PodAttests)
+)
 
 var depositRowKind = rowKind{sentence: "the steps of deposits"}
 
@@ -82,32 +87,16 @@ func (r record) kind() rowKind {
 	if k.refusal == "" && slices.ContainsFunc(depositSteps, func(s depositStep) bool { return s.action == action }) {
 		return depositRowKind
 	}
-	if strings.Contains(k.sentence, markPool) {
+	if k.sentence == action.Sentence() {
+		k.rowSentence = action.RowSentence()
+	}
+	if strings.Contains(k.sentence, auditaction.MarkPool) {
 		k.pool = r.pool()
 	}
 	if k.sentence == podIsReady {
 		k.sentence = podAttests
 	}
 	return k
-}
-
-// pluralHeadings has the headings of rows that are about several objects. The map key is the
-// sentence for a single object.
-var pluralHeadings = map[string]string{
-	sentences[auditaction.MemberSet]:         "%d members announced their addresses and settings",
-	sentences[auditaction.KeyImport]:         "%d keys were imported",
-	sentences[auditaction.KeyAdopt]:          "%d keys were adopted",
-	sentences[auditaction.KeyExport]:         "%d keys were exported",
-	sentences[auditaction.KeyErase]:          "The secrets of %d keys were erased",
-	sentences[auditaction.KeyFree]:           "%d keys became free",
-	sentences[auditaction.KeyMove]:           "%d keys moved to another pool",
-	sentences[auditaction.KeyRetire]:         "%d keys were retired",
-	sentences[auditaction.KeyUnretire]:       "The retirement of %d keys was undone",
-	sentences[auditaction.KeyExit]:           "Exits were signed for %d keys",
-	sentences[auditaction.TokenCreate]:       "%d access tokens were created",
-	sentences[auditaction.TokenRevoke]:       "%d access tokens were revoked",
-	sentences[auditaction.AllocationRequest]: "%d pods asked for keys",
-	sentences[auditaction.AllocationGrant]:   "%d pods got keys",
 }
 
 // rowBuilder collects a row, from its newest record to its oldest.
@@ -156,7 +145,7 @@ func (b *rowBuilder) finish() Row {
 
 func (b *rowBuilder) heading() string {
 	newest := b.row.Events[0].Summary
-	switch plural := pluralHeadings[b.kind.sentence]; {
+	switch plural := b.kind.rowSentence; {
 	case b.row.Count == 1:
 		return newest
 	case b.kind == depositRowKind:

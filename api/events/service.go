@@ -101,16 +101,18 @@ func startPosition(c *httpserver.Call) (position, error) {
 
 func (s *Service) changeFrame(rd *reader, a *fsmpb.Audit) []byte {
 	hideDetail := hidesDetail(rd.caller, a)
+	isShared := !hideDetail && !rd.hasOwnPauseEvent(a)
 	cache := &s.recent
 	if rd.caller.ReadsAudit() {
 		cache = &s.recentOfAuditors
 	}
 	slot := &cache[a.GetSeq()%uint64(len(cache))]
-	if e := slot.Load(); !hideDetail && e != nil && e.record == a {
+	if e := slot.Load(); isShared && e != nil && e.record == a {
 		return e.frame
 	}
-	f := encodeFrame("change", position{rd.history, a.GetSeq()}, rd.eventOf(record{Audit: a, detailHidden: hideDetail}))
-	if !hideDetail {
+	event := rd.eventOf(record{Audit: rd.withVisiblePods(a), detailHidden: hideDetail})
+	f := encodeFrame("change", position{rd.history, a.GetSeq()}, event)
+	if isShared {
 		slot.Store(&encodedEvent{a, f})
 	}
 	return f

@@ -22,7 +22,7 @@ type record struct {
 	keyNames, keyCount string
 }
 
-func (r record) action() auditaction.Action { return auditaction.Named(r.GetAction()) }
+func (r record) action() auditaction.Action { return actionOf(r.Audit) }
 
 // detail returns the record's detail, or "" if it is hidden. Sentences read the detail only through
 // this method, so they cannot reveal a hidden detail.
@@ -43,28 +43,21 @@ func (r record) sentence() string {
 		return r.withObject("The request "+action.Name()+" was rejected", " for ")
 	}
 	if _, isGroup := fsm.GroupOf(r.Audit); isGroup {
-		return groupSentence(action)
+		return action.GroupSentence()
 	}
 	if action == auditaction.PoolPod {
 		// A UID can have any text, so the state is what follows the last colon.
 		state := r.detail()[strings.LastIndexByte(r.detail(), ':')+1:]
-		return cmp.Or(poolPodSentences[strings.TrimSpace(state)], sentences[action])
+		return action.StateSentence(strings.TrimSpace(state))
 	}
-	if sentence, known := sentences[action]; known {
-		return sentence
-	}
-	noun, verb, _ := strings.Cut(action.Name(), ".")
-	if objectKinds[noun] != "" && objectVerbs[verb] != "" {
-		return objectKinds[noun] + " " + markObject + " was " + objectVerbs[verb]
-	}
-	return r.withObject(action.Title(), ": ")
+	return cmp.Or(action.Sentence(), r.withObject(action.Title(), ": "))
 }
 
 func (r record) withObject(text, separator string) string {
 	if r.GetObject() == "" {
 		return text
 	}
-	return text + separator + markObject
+	return text + separator + auditaction.MarkObject
 }
 
 // summary returns the sentence with its marks replaced by the record's parts. A mark that occurs
@@ -85,16 +78,16 @@ func (r record) summary(view *fsm.View) string {
 
 func (r record) valueOfMark(view *fsm.View, mark string) string {
 	switch mark {
-	case markObject:
+	case auditaction.MarkObject:
 		if r.GetObject() == "all" && r.action().Noun() == "signing" {
 			return "all keys"
 		}
 		return r.GetObject()
-	case markMember:
+	case auditaction.MarkMember:
 		return cmp.Or(view.Member(r.GetObject()).GetName(), r.GetObject())
-	case markKeys:
+	case auditaction.MarkKeys:
 		return cmp.Or(leadingCount.FindString(r.detail()), r.keyCount, "some keys")
-	case markPool:
+	case auditaction.MarkPool:
 		return r.pool()
 	default:
 		return mark
@@ -132,7 +125,7 @@ func (r record) extraDetail(detail string) string {
 	case auditaction.DepositSign, auditaction.DepositReplace, auditaction.DepositFinal:
 		return "transaction " + detail
 	}
-	if _, who := topicOf(r.Audit); who == podViewers || r.action() == auditaction.AllocationDrop {
+	if r.action().Audience() == auditaction.PodViewers || r.action() == auditaction.AllocationDrop {
 		detail = holderIDs.ReplaceAllString(detail, "")
 	}
 	return r.withoutCount(detail)
@@ -140,7 +133,7 @@ func (r record) extraDetail(detail string) string {
 
 // withoutCount removes the number of keys from a detail if the summary already shows that number.
 func (r record) withoutCount(detail string) string {
-	if !strings.Contains(r.sentence(), markKeys) {
+	if !strings.Contains(r.sentence(), auditaction.MarkKeys) {
 		return detail
 	}
 	return strings.TrimLeft(leadingCount.ReplaceAllString(detail, ""), ",: ")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/fsm/audit"
+	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -37,8 +38,9 @@ func TestSummarySaysWhatHappened(t *testing.T) {
 
 func TestSummaryRevealsNoHiddenDetail(t *testing.T) {
 	t.Parallel()
-	for action, sentence := range sentences {
-		if sentence[:len(markMember)] == markMember {
+	for _, name := range auditaction.Names() {
+		action := auditaction.Named(name)
+		if strings.HasPrefix(action.Sentence(), auditaction.MarkMember) {
 			continue
 		}
 		for _, detail := range []string{"77 keys, UID u", "p77, UID u: ready"} {

@@ -163,6 +163,11 @@ func (c *Call) Propose(cmd *fsmpb.Command) (any, error) {
 	if err := c.server.gate.LimitChanges(c.Caller, c.Object); err != nil {
 		return nil, err
 	}
+	release, err := c.reserveRecordsOf(cmd)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	cmd.Caller = c.Caller.Proto()
 	cmd.RequestId = c.RequestID()
 	return Await(c, func(ctx context.Context) (any, error) { return c.Node().Propose(ctx, cmd) })

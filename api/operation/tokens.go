@@ -72,6 +72,7 @@ func (s *Service) createToken(c *httpserver.Call, body wire.NewToken) (httpserve
 		Projects:   body.Projects,
 		Pools:      body.Pools,
 		Sha256:     hash,
+		Allowance:  sharedAllowance(c),
 		Cloud:      body.Cloud,
 		User:       body.User,
 		Pod:        body.Pod,

@@ -62,6 +62,16 @@ func (s *Service) createUserToken(c *httpserver.Call, body wire.NewToken) (https
 	return s.createToken(c, body)
 }
 
+// sharedAllowance returns the allowance of audit records that the caller's new token shares, so
+// that she cannot multiply it. It is empty if she has no limits.
+func sharedAllowance(c *httpserver.Call) string {
+	view := c.Node().View()
+	if !c.Caller.Limited() || view.Meta().GetFeatureLevel() < fsm.DefaultsLevel {
+		return ""
+	}
+	return access.AllowanceName(view, c.Caller.Proto())
+}
+
 func (s *Service) revokeUserToken(c *httpserver.Call) (httpserver.Answer, error) {
 	id, err := pathTokenID(c)
 	if err == nil {

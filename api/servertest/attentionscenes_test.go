@@ -29,6 +29,7 @@ var attentionScenes = map[string]func(*testing.T){
 	"access-pod-certificate":   TestValidatorCertificateExpiryWarns,
 	"access-pod-token":         TestPodTokenExpiryWarnsUntilExtended,
 	"access-sign-in":           TestSignInFailuresAreSharedBetweenMembers,
+	"access-slowed":            TestLimitedCallerCannotDisplaceTheAuditLog,
 	"access-token-in-use":      TestTokenExpiryWarnsOnlyOfLongLivedTokensInUse,
 	"access-token-of-pool":     TestUnservedKeysNameTheExpiredToken,
 	"access-token-reviews":     TestFailingTokenReviewsAreOneItem,

@@ -87,6 +87,7 @@ func (s *Server) forwardReport(
 	report.Caller = caller.Proto()
 	report.MaxKeys = uint32(caller.MaxKeys) //nolint:gosec // at most fsm.MaxKeysPerPod
 	report.MustNotJoin = !admitted
+	report.IsSlowed = holder.IsSlowed()
 	return s.cfg.Signer.Share(r.Context(), &report)
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 
+	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
@@ -46,6 +47,11 @@ func (s *Service) importKeys(c *httpserver.Call, body wire.SealedKeys) (httpserv
 	if c.Node().View().Meta().GetFeatureLevel() < fsm.PoolLevel {
 		pool = httpserver.PoolName(pool)
 	}
+	release, err := c.ReserveRecords(access.Change{Records: len(pubkeys)})
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	defer release()
 	isNew, err := s.cfg.Sealer.ImportKeys(c.Context(), pool, secrets, c.Caller.Proto(), c.RequestID())
 	if err != nil {
 		return httpserver.Answer{}, err

@@ -40,7 +40,7 @@ func visiblePauses(c *httpserver.Call, view *fsm.View) wire.Pauses {
 	for p := range view.Pauses() {
 		t := p.GetTarget()
 		switch {
-		case !seesPause(c.Caller, view, t):
+		case !c.Caller.SeesPause(view, t):
 		case len(list.Pauses) < fsm.MaxPauseTargets:
 			list.Pauses = append(list.Pauses, pauseOf(p))
 		default:
@@ -50,38 +50,8 @@ func visiblePauses(c *httpserver.Call, view *fsm.View) wire.Pauses {
 	return list
 }
 
-func seesPause(c access.Caller, view *fsm.View, t *fsmpb.PauseTarget) bool {
-	if MayPause(c, view, t) || t.GetScope() == fsmpb.PauseTarget_SCOPE_ALL {
-		return true
-	}
-	k := view.PausedKey(t)
-	return k != nil && c.SeesKey(k)
-}
-
 func listPauses(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(visiblePauses(c, c.View)), nil
-}
-
-// MayPause reports whether the caller may pause a target. A caller that is limited to namespaces
-// may not pause single keys, because the pause would stay with a key when it moves to its next
-// holder.
-func MayPause(c access.Caller, view *fsm.View, t *fsmpb.PauseTarget) bool {
-	switch t.GetScope() {
-	case fsmpb.PauseTarget_SCOPE_POD:
-		namespace, pod, _ := strings.Cut(t.GetName(), "/")
-		if t.GetPool() != "" {
-			return c.SeesInPool(namespace, pod, t.GetPool())
-		}
-		return c.Sees(namespace, pod)
-	case fsmpb.PauseTarget_SCOPE_POOL:
-		return c.HasPool(t.GetName())
-	case fsmpb.PauseTarget_SCOPE_KEY:
-		if k := view.PausedKey(t); k != nil {
-			return c.HasPool(view.PoolOf(k))
-		}
-	default:
-	}
-	return !c.Limited()
 }
 
 func pauseTargets(named wire.PauseTargets) (targets []*fsmpb.PauseTarget, err error) {
@@ -147,7 +117,7 @@ func limitsPodPauses(c access.Caller, view *fsm.View) bool {
 func targetsToPause(c *httpserver.Call, named []*fsmpb.PauseTarget) (targets []*fsmpb.PauseTarget, err error) {
 	view := c.Node().View()
 	for _, t := range named {
-		if !MayPause(c.Caller, view, t) {
+		if !c.Caller.MayPause(view, t) {
 			return nil, denyPause(c, t)
 		}
 		if t.GetScope() != fsmpb.PauseTarget_SCOPE_POD || !limitsPodPauses(c.Caller, view) {
@@ -165,7 +135,7 @@ func targetsToPause(c *httpserver.Call, named []*fsmpb.PauseTarget) (targets []*
 // MayResume reports whether the caller can end the pause of exactly this target.
 func MayResume(c access.Caller, view *fsm.View, t *fsmpb.PauseTarget) bool {
 	inEveryPool := t.GetScope() == fsmpb.PauseTarget_SCOPE_POD && t.GetPool() == ""
-	return MayPause(c, view, t) && (!inEveryPool || !limitsPodPauses(c, view))
+	return c.MayPause(view, t) && (!inEveryPool || !limitsPodPauses(c, view))
 }
 
 // targetsToResume converts the targets that the caller has named into the targets of a resume
@@ -185,7 +155,7 @@ func targetsToResume(c *httpserver.Call, named []*fsmpb.PauseTarget) (targets []
 		case MayResume(c.Caller, view, t):
 			targets = append(targets, t)
 		case len(inPools[t.GetName()]) > 0: // Only the pod's pauses in the caller's pools end.
-		case !MayPause(c.Caller, view, t), view.Pause(t) != nil:
+		case !c.Caller.MayPause(view, t), view.Pause(t) != nil:
 			return nil, denyPause(c, t)
 		}
 	}

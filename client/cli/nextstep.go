@@ -151,6 +151,8 @@ func serverStep(flagValue func(flag string) string, err error) string {
 	switch {
 	case client.IsType(err, client.TypeNoLeader):
 		return "see keysteward cluster status for unreachable members"
+	case client.IsType(err, "too-many-requests"):
+		return "repeat the command later, or with a longer --timeout"
 	case errors.Is(err, client.ErrUnavailable):
 		return fmt.Sprintf("check that the servers are running and that --server %s is right",
 			strings.Trim(flagValue("server"), "[]"))

@@ -20,6 +20,7 @@ func TestUnknownActionIsPlainAndShownByItsName(t *testing.T) {
 	action := Named("pool.newer.step")
 	require.False(t, action.IsDeclared())
 	require.Equal(t, Plain, action.Class())
+	require.Equal(t, AuditReaders, action.Audience())
 	require.Equal(t, "pool", action.Noun())
 	require.Equal(t, "pool.newer.step", action.Name())
 	require.Equal(t, "pool.newer.step", action.Title())

@@ -11823,6 +11823,9 @@ type Token struct {
 	Pools []string `protobuf:"bytes,14,rep,name=pools,proto3" json:"pools,omitempty"`
 	// When the token was last extended, or 0 if it never was.
 	ExtendedWallMs int64 `protobuf:"varint,15,opt,name=extended_wall_ms,json=extendedWallMs,proto3" json:"extended_wall_ms,omitempty"`
+	// If a caller with limits has created the token, this names her allowance of audit records, which
+	// the token shares.
+	Allowance string `protobuf:"bytes,16,opt,name=allowance,proto3" json:"allowance,omitempty"`
 	// The token came from a backup and may have been revoked after it. It is unusable until a
 	// ConfirmToken.
 	Suspended bool `protobuf:"varint,20,opt,name=suspended,proto3" json:"suspended,omitempty"`
@@ -11965,6 +11968,13 @@ func (x *Token) GetExtendedWallMs() int64 {
 		return x.ExtendedWallMs
 	}
 	return 0
+}
+
+func (x *Token) GetAllowance() string {
+	if x != nil {
+		return x.Allowance
+	}
+	return ""
 }
 
 func (x *Token) GetSuspended() bool {
@@ -14044,7 +14054,11 @@ type Audit struct {
 	Term uint64 `protobuf:"varint,21,opt,name=term,proto3" json:"term,omitempty"`
 	// The outcome is "done", or "refused: " followed by the code. It is empty in version 0, which
 	// does not record refusals.
-	Outcome       string `protobuf:"bytes,22,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	Outcome string `protobuf:"bytes,22,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	// One entry for each pod that the object names, in that order: the pod's pools at that time,
+	// separated by commas. They decide who sees the event, and are no part of the hash. Records from
+	// before DefaultsLevel have none.
+	PodPools      []string `protobuf:"bytes,23,rep,name=pod_pools,json=podPools,proto3" json:"pod_pools,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14161,6 +14175,13 @@ func (x *Audit) GetOutcome() string {
 		return x.Outcome
 	}
 	return ""
+}
+
+func (x *Audit) GetPodPools() []string {
+	if x != nil {
+		return x.PodPools
+	}
+	return nil
 }
 
 // StakeChange is a transaction of the funding account that changes an existing validator. It gets
@@ -19385,7 +19406,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x06Secret\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x88\xb5\x18\tR\x04name\x12\x1c\n" +
 	"\x06sealed\x18\x02 \x01(\fB\x04\x88\xb5\x18\x05R\x06sealed\x12&\n" +
-	"\vfingerprint\x18\x03 \x01(\tB\x04\x88\xb5\x18\tR\vfingerprint\"\xbf\x04\n" +
+	"\vfingerprint\x18\x03 \x01(\tB\x04\x88\xb5\x18\tR\vfingerprint\"\xe7\x04\n" +
 	"\x05Token\x12\x14\n" +
 	"\x02id\x18\x01 \x01(\tB\x04\x88\xb5\x18\tR\x02id\x12\x18\n" +
 	"\x04name\x18\x02 \x01(\tB\x04\x88\xb5\x18\x02R\x04name\x12\x18\n" +
@@ -19405,7 +19426,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x03pod\x18\f \x01(\tB\x04\x88\xb5\x18\aR\x03pod\x12\x1f\n" +
 	"\bmax_keys\x18\r \x01(\rB\x04\x88\xb5\x18\aR\amaxKeys\x12\x1e\n" +
 	"\x05pools\x18\x0e \x03(\tB\b\x80\xb5\x18\x05\x88\xb5\x18\aR\x05pools\x12.\n" +
-	"\x10extended_wall_ms\x18\x0f \x01(\x03B\x04\x88\xb5\x18\tR\x0eextendedWallMs\x12\"\n" +
+	"\x10extended_wall_ms\x18\x0f \x01(\x03B\x04\x88\xb5\x18\tR\x0eextendedWallMs\x12&\n" +
+	"\tallowance\x18\x10 \x01(\tB\b\x80\xb5\x18\x0e\x88\xb5\x18\tR\tallowance\x12\"\n" +
 	"\tsuspended\x18\x14 \x01(\bB\x04\x88\xb5\x18\x05R\tsuspended\x12\"\n" +
 	"\arevoked\x18\x15 \x01(\bB\b\x80\xb5\x18\t\x88\xb5\x18\x05R\arevoked\"I\n" +
 	"\x03Pod\x12\x1c\n" +
@@ -19614,7 +19636,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\awall_ms\x18\n" +
 	" \x01(\x03R\x06wallMs\x12\x1e\n" +
 	"\vmax_per_day\x18\v \x01(\rR\tmaxPerDay\x12!\n" +
-	"\fdeposits_off\x18\f \x01(\bR\vdepositsOff\"\xbe\x02\n" +
+	"\fdeposits_off\x18\f \x01(\bR\vdepositsOff\"\xdb\x02\n" +
 	"\x05Audit\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x17\n" +
@@ -19628,7 +19650,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x04hash\x18\t \x01(\fR\x04hash\x12\x18\n" +
 	"\aversion\x18\x14 \x01(\rR\aversion\x12\x12\n" +
 	"\x04term\x18\x15 \x01(\x04R\x04term\x12\x18\n" +
-	"\aoutcome\x18\x16 \x01(\tR\aoutcome\"\xbc\x05\n" +
+	"\aoutcome\x18\x16 \x01(\tR\aoutcome\x12\x1b\n" +
+	"\tpod_pools\x18\x17 \x03(\tR\bpodPools\"\xbc\x05\n" +
 	"\vStakeChange\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12?\n" +
 	"\toperation\x18\x02 \x01(\v2!.keysteward.fsm.v1.StakeOperationR\toperation\x12:\n" +

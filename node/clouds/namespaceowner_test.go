@@ -123,7 +123,7 @@ func testNamespaceOfAnotherProject(t *testing.T, s *scene) {
 	require.Equal(
 		t,
 		NamespaceFate{Reason: keptAsNotOwned},
-		d.NamespaceFate(t.Context(), s.View(), s.row("c", 0), false),
+		d.NamespaceFate(t.Context(), s.View(), s.row("c", 0), RemovalOptions{}),
 	)
 	s.terminate("c")
 	s.deleteCloud()

@@ -36,7 +36,7 @@ func pauseTarget(r Request) (*fsmpb.PauseTarget, wire.PauseTargets, error) {
 	default:
 		return nil, named, problem.New(problem.NotFound, "no such key, pod or pool")
 	}
-	if !validators.MayPause(r.Caller, r.View, t) {
+	if !r.Caller.MayPause(r.View, t) {
 		return nil, named, r.DenyAccess("this pause")
 	}
 	return t, named, nil

@@ -42,6 +42,9 @@ type Report struct {
 	// received the report sets it if it has skipped the credential check that joining requires.
 	// Older versions omit it.
 	MustNotJoin bool `json:"mustNotJoin,omitempty"`
+	// IsSlowed means that the caller has used up her allowance of audit records. The node that
+	// received the report sets it.
+	IsSlowed bool `json:"isSlowed,omitempty"`
 	// SendsAnswers is set by the node that received the report. It means that this node tells the
 	// leader which signing requests it has answered, so the leader need not rely on the pod's own
 	// claims. Older versions do not set it.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/signerreason"
 	"github.com/keysteward/keysteward/node/ethereum/internal/results"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/sleep"
@@ -305,6 +306,12 @@ func (s *Shares) Report(ctx context.Context, r *Report) (Share, error) {
 	next := t.applyReport(view, m, r)
 	by := r.Caller
 	claimed := next.GetState() != m.GetState() || next.GetGroup() != m.GetGroup()
+	if claimed && r.IsSlowed && !stepsDown(m, next) {
+		return Share{}, &fsm.Refusal{
+			Code:   fsm.Code(signerreason.TooManyChanges),
+			Detail: "the credential of pod " + r.Pod.FullName() + " has used up its allowance of audit records: stop the program that repeats changes",
+		}
+	}
 	if !claimed {
 		// At most the Work field has changed. The leader decides that field, so do not attribute
 		// the command to the pod.
@@ -316,6 +323,13 @@ func (s *Shares) Report(ctx context.Context, r *Report) (Share, error) {
 		}
 	}
 	return t.shareFor(ctx, pool, r), nil
+}
+
+// stepsDown reports whether a pod gives up its share or leaves. That must never wait, because other
+// pods take over its duties only afterward.
+func stepsDown(old, next *fsmpb.PoolPod) bool {
+	const ready = fsmpb.PoolPod_STATE_READY
+	return next.GetState() == fsmpb.PoolPod_STATE_UNSPECIFIED || (old.GetState() == ready && next.GetState() != ready)
 }
 
 // join prepares for a pod to join its pool. It removes silent pods with the same name, and fails if

@@ -469,6 +469,24 @@ func TestSharedPoolHasOneSharePerPodName(t *testing.T) {
 	require.Nil(t, w.View().PoolPod(w.pods[0].pod))
 }
 
+func TestSlowedPodKeepsItsShareAndStepsDownButNotUp(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1)
+	report := func(p *fsmpb.Pod, state string) error {
+		_, err := w.shares.Report(t.Context(), &Report{Pool: "p", State: state, Pod: p, IsSlowed: true})
+		return err
+	}
+	member := w.pods[0].pod
+	slowed := fsm.Refused("too-many-changes")
+	require.NoError(t, report(member, Up))
+	require.ErrorIs(t, report(&fsmpb.Pod{Namespace: "ns", Name: "new", Uid: "new"}, Up), slowed)
+	require.NoError(t, report(member, Leaving))
+	require.ErrorIs(t, report(member, Down), slowed)
+	require.ErrorIs(t, report(member, Up), slowed)
+	require.NoError(t, report(member, Left))
+	require.Nil(t, w.View().PoolPod(member))
+}
+
 // BenchmarkLeader has 100,000 keys with two copies on 100 pods. An operation is a second of the
 // leader's work, without HTTP.
 func BenchmarkLeader(b *testing.B) {

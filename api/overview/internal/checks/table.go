@@ -21,6 +21,7 @@ var table = []*Check{
 	&tokenReviews,
 	&ignoredEntries,
 	&broadGrants,
+	&slowedCallers,
 	&signIns,
 
 	// Deposits and exits.

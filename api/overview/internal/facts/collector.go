@@ -165,6 +165,7 @@ func (c *Collector) addCredentials(f *Facts) {
 	f.ExpiringCertificates = gate.ExpiringCertificates(f.At)
 	f.IgnoredEntries = gate.IgnoredEntries()
 	f.BroadGrants = gate.BroadGrants(f.View, f.At)
+	f.SlowedCallers = gate.SlowedCallers(f.At)
 	if c.sources.SignIn != nil {
 		f.SignIn = new(c.sources.SignIn.Health().Report())
 	}

@@ -76,6 +76,7 @@ type Facts struct {
 	ExpiringCertificates []access.CallerCertificate
 	IgnoredEntries       []access.IgnoredEntry
 	BroadGrants          []access.BroadGrant
+	SlowedCallers        []access.SlowedCaller
 	// SignIn is this node's present record of failed sign-ins. It is nil without OIDC.
 	SignIn *signinhealth.Report
 }

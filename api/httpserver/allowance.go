@@ -1,0 +1,44 @@
+package httpserver
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// recordsPerCommand is what a command can write besides a record for each key or pod that it names.
+const recordsPerCommand = 10
+
+// ReserveRecords checks the caller's allowance of audit records, for a change that does not go
+// through [Call.Propose]. See [access.Gate.ReserveRecords].
+func (c *Call) ReserveRecords(change access.Change) (release func(), err error) {
+	return c.server.gate.ReserveRecords(c.Context(), c.Caller, change)
+}
+
+func (c *Call) reserveRecordsOf(cmd *fsmpb.Command) (release func(), err error) {
+	if !c.Caller.Limited() || c.sandbox != nil || keepsSigning(c.Node().View(), cmd) {
+		return func() {}, nil
+	}
+	return c.ReserveRecords(access.Change{
+		Records:     recordsPerCommand + proto.Size(cmd)/fsm.PubkeyLength,
+		IsEmergency: cmd.GetPauseSigning() != nil || cmd.GetRevokeToken() != nil,
+	})
+}
+
+// keepsSigning reports whether a command only lets a pod keep its keys, or tells it that it has
+// lost them. Repeating such a command writes no further records, so it needs no allowance.
+func keepsSigning(view *fsm.View, cmd *fsmpb.Command) bool {
+	if p := cmd.GetRenewLease().GetPod(); p != nil {
+		return view.Allocation(p.GetNamespace(), p.GetName()).GetCode() != fsm.CodeLeaseExpired
+	}
+	asked := cmd.GetAllocateToSigner()
+	if asked == nil {
+		return false
+	}
+	a := view.Allocation(asked.GetPod().GetNamespace(), asked.GetPod().GetName())
+	return a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD &&
+		a.GetPod().GetUid() == asked.GetPod().GetUid() &&
+		len(a.GetKeys()) == int(view.KeysAfterLosses(a.GetPod(), a.GetPool(), asked.GetKeys()))
+}
