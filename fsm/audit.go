@@ -319,7 +319,7 @@ func truncateList(names []string) string {
 type auditLog struct{ records []*fsmpb.Audit }
 
 func auditLogOf(txn *memdb.Txn) auditLog {
-	if l := rowByID[*auditLog](txn, tableAudit, []byte{0}); l != nil {
+	if l := rowByID(txn, tableAudit, []byte{0}); l != nil {
 		return *l
 	}
 	return auditLog{}

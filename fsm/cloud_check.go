@@ -15,7 +15,7 @@ import (
 func (c *invariantChecker) checkObjects() {
 	w := &entryTxn{txn: c.view.txn, meta: c.meta}
 	generations := make(map[uint64]string)
-	for o := range rowsFrom[*fsmpb.Object](c.view.txn, tableObjects, nil) {
+	for o := range rowsFrom(c.view.txn, tableObjects, nil) {
 		if refusal := checkObject(o); refusal != nil {
 			c.failf("%s: %w", objectText(o), refusal)
 		}
@@ -32,7 +32,7 @@ func (c *invariantChecker) checkObjects() {
 			c.checkCloud(o, cloud, generations)
 		}
 	}
-	for row := range rowsFrom[*fsmpb.Certificate](c.view.txn, tableCertificates, nil) {
+	for row := range rowsFrom(c.view.txn, tableCertificates, nil) {
 		c.checkCertificate(w, row)
 	}
 }
@@ -213,10 +213,10 @@ func (v *View) CertificateFor(project, cloud, reference string, generation uint6
 
 func (w cloudTxn) certificateForUser(project, cloud, reference string, generation uint64) *fsmpb.Certificate {
 	userRowID := pathKey(project, cloud, reference, generationName(generation))
-	if row := rowByID[*fsmpb.Certificate](w.txn, tableCertificates, userRowID); row != nil {
+	if row := rowByID(w.txn, tableCertificates, userRowID); row != nil {
 		return row
 	}
-	return rowByID[*fsmpb.Certificate](w.txn, tableCertificates, pathKey(project, cloud, reference))
+	return rowByID(w.txn, tableCertificates, pathKey(project, cloud, reference))
 }
 
 // storeKey stores the key of a user of a cloud.

@@ -111,7 +111,7 @@ func (r *replica) put(o *fsmpb.Object) {
 func (r *replica) describe(project, cloud string, references ...string) {
 	r.t.Helper()
 	for _, o := range []*fsmpb.Object{testProject(project), testProvider("cp"), testCluster("cp", "k")} {
-		if rowByID[*fsmpb.Object](r.View().txn, tableObjects, objectKey(o)) == nil {
+		if rowByID(r.View().txn, tableObjects, objectKey(o)) == nil {
 			r.put(o)
 		}
 	}

@@ -32,7 +32,7 @@ func (w cloudTxn) createOrReplace(c *fsmpb.PutObject) Result {
 	if refusal := cmp.Or(w.requireLevel(fieldsLevel(w.cmd)), w.checkRsync(c), checkObject(requested)); refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	old := rowByID[*fsmpb.Object](w.txn, tableObjects, objectKey(requested))
+	old := rowByID(w.txn, tableObjects, objectKey(requested))
 	keepIdentities(old.GetCloud(), requested.GetCloud())
 	sameCreation := old.GetCreatedWith() != "" && old.GetCreatedWith() == requested.GetCreatedWith()
 	switch refusal := cmp.Or(w.checkParents(requested), w.checkIdentitiesGetTokens(requested)); {
@@ -359,7 +359,7 @@ func (w cloudTxn) checkDelete(o *fsmpb.Object) *Refusal {
 	case *fsmpb.Object_Cluster:
 		provider := k.Cluster.GetProvider()
 		name := k.Cluster.GetMetadata().GetName()
-		for r := range rows[*fsmpb.Object](w.txn, tableObjects, indexClusterReferences, pathKey(provider, name)...) {
+		for r := range rows(w.txn, tableObjects, indexClusterReferences, pathKey(provider, name)...) {
 			return refuseObjectInUse(objectText(o), objectText(r))
 		}
 		for c := range certificatesInCluster(w.txn, indexCertificatesByCluster, provider, name) {

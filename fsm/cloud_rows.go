@@ -157,7 +157,7 @@ func (w cloudTxn) rowToUpdate(
 		UserOnly:   generation != c.GetGeneration(),
 		State:      certificateWanted,
 	}
-	old := rowByID[*fsmpb.Certificate](w.txn, tableCertificates, certificateKey(row))
+	old := rowByID(w.txn, tableCertificates, certificateKey(row))
 	if old != nil && !old.GetRemoving() && sameLocation(old, at) {
 		return proto.CloneOf(old)
 	}

@@ -4,6 +4,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
 // CloudSandbox decides commands about logical clouds on a private copy of their tables. It shares
@@ -14,13 +15,17 @@ type CloudSandbox struct{ store *store }
 func (v *View) CloudSandbox() *CloudSandbox {
 	s := newStore()
 	txn := s.db.Txn(true)
-	for _, table := range []string{tableMeta, tableObjects, tableCertificates} {
-		for row := range rowsFrom[proto.Message](v.txn, table, nil) {
-			mustInsert(txn, table, proto.Clone(row))
-		}
-	}
+	copyRows(txn, v, tableMeta)
+	copyRows(txn, v, tableObjects)
+	copyRows(txn, v, tableCertificates)
 	txn.Commit()
 	return &CloudSandbox{store: s}
+}
+
+func copyRows[T proto.Message](to *memdb.Txn, from *View, t table[T]) {
+	for row := range rowsFrom(from.txn, t, nil) {
+		mustInsert(to, t, proto.CloneOf(row))
+	}
 }
 
 // View returns the state of the copy.

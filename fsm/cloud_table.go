@@ -11,13 +11,6 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// Logical clouds are stored in two tables. The objects table stores what operators configure. The
-// certificates table tracks the leader's progress in each Kubernetes cluster.
-const (
-	tableObjects      = "objects"
-	tableCertificates = "certificates"
-)
-
 const (
 	// indexClusterReferences maps each Kubernetes cluster to the references that logical clouds
 	// hold to it.
@@ -51,39 +44,6 @@ var cloudKinds = []byte{kindReference, kindPermission, kindQuota, kindKeyValues}
 
 // clusterKinds are the kinds of objects that belong to a Kubernetes cluster.
 var clusterKinds = []byte{kindClusterLabel, kindClusterKeyValues}
-
-func objectTable() *memdb.TableSchema {
-	return newTable(
-		tableObjects,
-		objectKey,
-		partialIndex(indexClusterReferences, func(o *fsmpb.Object) bool {
-			return o.GetReference() != nil
-		}, func(o *fsmpb.Object) []byte {
-			r := o.GetReference()
-			return append(pathKey(r.GetProvider(), r.GetCluster()), objectKey(o)...)
-		}),
-		partialIndex(indexDataKeyVersion, func(o *fsmpb.Object) bool {
-			return len(ciphertextOf(o)) > 0
-		}, func(o *fsmpb.Object) []byte {
-			return append(binary.BigEndian.AppendUint32(nil, DataKeyVersion(ciphertextOf(o))), objectKey(o)...)
-		}),
-	)
-}
-
-func certificateTable() *memdb.TableSchema {
-	byCluster := func(c *fsmpb.Certificate) []byte {
-		return append(pathKey(c.GetProvider(), c.GetCluster()), certificateKey(c)...)
-	}
-	return newTable(
-		tableCertificates,
-		certificateKey,
-		partialIndex(indexCertificatesByCluster, nil, byCluster),
-		partialIndex(indexOpenCertificates, isOpenCertificate, byCluster),
-		partialIndex(indexRenewalTime, isRenewable, func(c *fsmpb.Certificate) []byte {
-			return append(wallTimeKey(c.GetRenewWallMs()), certificateKey(c)...)
-		}),
-	)
-}
 
 // pathKey builds an index key from names. Each name ends with a zero byte, which no name contains,
 // so a search by prefix matches only whole names.
@@ -195,7 +155,7 @@ func isRenewable(c *fsmpb.Certificate) bool {
 }
 
 func (w cloudTxn) object(kind byte, names ...string) *fsmpb.Object {
-	return rowByID[*fsmpb.Object](w.txn, tableObjects, kindPath(kind, names...))
+	return rowByID(w.txn, tableObjects, kindPath(kind, names...))
 }
 
 func (w cloudTxn) cloud(project, name string) *fsmpb.Object {
@@ -204,7 +164,7 @@ func (w cloudTxn) cloud(project, name string) *fsmpb.Object {
 
 // putObject stores an object, and updates the count of ciphertexts per data key version.
 func (w cloudTxn) putObject(o *fsmpb.Object) {
-	old := rowByID[*fsmpb.Object](w.txn, tableObjects, objectKey(o))
+	old := rowByID(w.txn, tableObjects, objectKey(o))
 	w.seal().countCiphertext(ciphertextOf(old), ciphertextOf(o))
 	mustInsert(w.txn, tableObjects, o)
 }
@@ -216,15 +176,15 @@ func (w cloudTxn) dropObject(o *fsmpb.Object) {
 
 // objectsUnder iterates over the objects of a kind whose path begins with the given names.
 func objectsUnder(txn *memdb.Txn, kind byte, names ...string) iter.Seq[*fsmpb.Object] {
-	return rows[*fsmpb.Object](txn, tableObjects, indexID, kindPath(kind, names...)...)
+	return rows(txn, tableObjects, indexID, kindPath(kind, names...)...)
 }
 
 func certificatesOf(txn *memdb.Txn, project, cloud string) iter.Seq[*fsmpb.Certificate] {
-	return rows[*fsmpb.Certificate](txn, tableCertificates, indexID, pathKey(project, cloud)...)
+	return rows(txn, tableCertificates, indexID, pathKey(project, cloud)...)
 }
 
 func certificatesInCluster(txn *memdb.Txn, index, provider, cluster string) iter.Seq[*fsmpb.Certificate] {
-	return rows[*fsmpb.Certificate](txn, tableCertificates, index, pathKey(provider, cluster)...)
+	return rows(txn, tableCertificates, index, pathKey(provider, cluster)...)
 }
 
 var kindTexts = map[byte]string{
@@ -321,4 +281,19 @@ func listText(what string, list []string) string {
 		return ""
 	}
 	return ", " + what + " " + truncateList(list)
+}
+
+func isClusterReference(o *fsmpb.Object) bool { return o.GetReference() != nil }
+
+func referenceByClusterKey(o *fsmpb.Object) []byte {
+	r := o.GetReference()
+	return append(pathKey(r.GetProvider(), r.GetCluster()), objectKey(o)...)
+}
+
+func objectByDataKeyVersionKey(o *fsmpb.Object) []byte {
+	return append(binary.BigEndian.AppendUint32(nil, DataKeyVersion(ciphertextOf(o))), objectKey(o)...)
+}
+
+func certificateByClusterKey(c *fsmpb.Certificate) []byte {
+	return append(pathKey(c.GetProvider(), c.GetCluster()), certificateKey(c)...)
 }

@@ -7,7 +7,7 @@ import (
 )
 
 func (v *View) object(kind byte, names ...string) *fsmpb.Object {
-	return rowByID[*fsmpb.Object](v.txn, tableObjects, kindPath(kind, names...))
+	return rowByID(v.txn, tableObjects, kindPath(kind, names...))
 }
 
 // objectsOfKind iterates over the objects of a kind in the order of their names. It converts each
@@ -157,7 +157,7 @@ func (v *View) AllKeyValues(project, cloud string) iter.Seq[*fsmpb.KeyValues] {
 // Certificate returns a cloud's main certificate row for one cluster reference, or nil if there is
 // none. The main row shows how far the cloud has been applied to that Kubernetes cluster.
 func (v *View) Certificate(project, cloud, reference string) *fsmpb.Certificate {
-	return rowByID[*fsmpb.Certificate](v.txn, tableCertificates, pathKey(project, cloud, reference))
+	return rowByID(v.txn, tableCertificates, pathKey(project, cloud, reference))
 }
 
 // Certificates iterates over a cloud's main certificate rows, one for each cluster reference.
@@ -188,12 +188,12 @@ func (v *View) OpenCertificates(provider, cluster string) iter.Seq[*fsmpb.Certif
 // AllOpenCertificates iterates over all certificate rows for which the leader has pending work,
 // ordered by Kubernetes cluster.
 func (v *View) AllOpenCertificates() iter.Seq[*fsmpb.Certificate] {
-	return rows[*fsmpb.Certificate](v.txn, tableCertificates, indexOpenCertificates)
+	return rows(v.txn, tableCertificates, indexOpenCertificates)
 }
 
 // Renewals iterates over the issued certificates in the order in which they must be renewed.
 func (v *View) Renewals() iter.Seq[*fsmpb.Certificate] {
-	return rows[*fsmpb.Certificate](v.txn, tableCertificates, indexRenewalTime)
+	return rows(v.txn, tableCertificates, indexRenewalTime)
 }
 
 // WatchClouds watches the objects and certificates of all logical clouds.
@@ -204,7 +204,7 @@ func (v *View) WatchClouds() Changes { return v.watch(tableObjects, tableCertifi
 // the argument term.
 func (v *View) ObjectsEncryptedBelow(term uint32) iter.Seq[*fsmpb.Object] {
 	return func(yield func(*fsmpb.Object) bool) {
-		for o := range rows[*fsmpb.Object](v.txn, tableObjects, indexDataKeyVersion) {
+		for o := range rows(v.txn, tableObjects, indexDataKeyVersion) {
 			if DataKeyVersion(ciphertextOf(o)) >= term || !yield(o) {
 				return
 			}

@@ -130,7 +130,7 @@ func (w depositTxn) firstUnpaidDeposit(pool uint32) *fsmpb.Deposit {
 	if countWithPrefix(w.txn, tableKeys, indexReservedDepositing, poolKey(pool)) == 0 {
 		return nil
 	}
-	for d := range rows[*fsmpb.Deposit](w.txn, tableDeposits, indexUnpaid, poolKey(pool)...) {
+	for d := range rows(w.txn, tableDeposits, indexUnpaid, poolKey(pool)...) {
 		if w.key(d.GetPubkey()).GetReservedBy() != "" {
 			return d
 		}
@@ -172,7 +172,7 @@ func (w depositTxn) openAccount(c *fsmpb.OpenAccount) Result {
 }
 
 func (w depositTxn) account(chainID uint64, address []byte) *fsmpb.Account {
-	return rowByID[*fsmpb.Account](w.txn, tableAccounts, accountKey(chainID, address))
+	return rowByID(w.txn, tableAccounts, accountKey(chainID, address))
 }
 
 // signDeposits records signed deposit transactions, either all of them or none. Every deposit must
@@ -332,15 +332,15 @@ func signedKey(d *fsmpb.Deposit) []byte {
 // again when it is signed again. Older program versions did not record the signing time, so their
 // deposits count as signed at cluster time 0.
 func (v *View) SignedToday() iter.Seq[*fsmpb.Deposit] {
-	return rowsOfLastDay[*fsmpb.Deposit](v, tableDeposits, indexSigned)
+	return rowsOfLastDay(v, tableDeposits, indexSigned)
 }
 
 // rowsOfLastDay iterates over the rows of the last 24 hours in an index that is ordered by cluster
 // time.
-func rowsOfLastDay[T any](v *View, table, index string) iter.Seq[T] {
+func rowsOfLastDay[T any](v *View, t table[T], index string) iter.Seq[T] {
 	now := v.Meta().GetClusterTimeMs()
 	return func(yield func(T) bool) {
-		must(v.txn.Ascend(table, index, orderKey(max(now, DayMS-1)-DayMS+1), func(row any) bool {
+		must(v.txn.Ascend(t.name, index, orderKey(max(now, DayMS-1)-DayMS+1), func(row any) bool {
 			return yield(rowOf[T](row, nil))
 		}))
 	}

@@ -105,7 +105,7 @@ func (w depositTxn) depositWithNonce(a *fsmpb.Account, nonce uint64) *fsmpb.Depo
 		fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT,
 		fsmpb.DepositState_DEPOSIT_STATE_MINED,
 	} {
-		for d := range rows[*fsmpb.Deposit](w.txn, tableDeposits, indexState, stateKey(state)...) {
+		for d := range rows(w.txn, tableDeposits, indexState, stateKey(state)...) {
 			payer := accountKey(d.GetChainId(), d.GetAccount())
 			ofAccount := string(payer) == string(accountKey(a.GetChainId(), a.GetAddress()))
 			if ofAccount && d.GetAttempts()[0].GetNonce() >= nonce {

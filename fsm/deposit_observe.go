@@ -197,7 +197,7 @@ func (w depositTxn) observeFinalizedBlock(c *fsmpb.SeeFinal) Result {
 // checkGenesis refuses a chain ID that is already recorded with a different genesis hash.
 func (w depositTxn) checkGenesis(chainID uint64, genesis []byte) *Refusal {
 	// All accounts of a chain have the same genesis hash, so checking the first one is enough.
-	for known := range rows[*fsmpb.Account](w.txn, tableAccounts, indexID, orderKey(chainID)...) {
+	for known := range rows(w.txn, tableAccounts, indexID, orderKey(chainID)...) {
 		if !bytes.Equal(known.GetGenesisHash(), genesis) {
 			return refuseChainDiffers(chainID, known.GetGenesisHash(), genesis)
 		}
@@ -237,7 +237,7 @@ func (w depositTxn) setDepositStatus(c *fsmpb.SetDepositStatus) Result {
 }
 
 func (w depositTxn) depositStatus() *fsmpb.DepositStatus {
-	return rowByID[*fsmpb.DepositStatus](w.txn, tableStatus, []byte{0})
+	return rowByID(w.txn, tableStatus, []byte{0})
 }
 
 // maxWeiDigits is the maximum length of an amount in wei. A number of 256 bits has at most 78

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
 // packedDeposit is the compact form in which the table stores a finalized deposit. Almost every key
@@ -146,7 +147,7 @@ func unpack(row any) any {
 
 // depositIndex computes the index keys of deposits. It does so without decoding packed deposits.
 type depositIndex struct {
-	rowIndex[*fsmpb.Deposit]
+	memdb.Indexer
 
 	// packed returns the index key of a packed deposit. It is nil if the index omits packed
 	// deposits.
@@ -158,11 +159,22 @@ func (x depositIndex) FromObject(raw any) (bool, []byte, error) {
 	p, ok := raw.(*packedDeposit)
 	switch {
 	case !ok:
-		return x.rowIndex.FromObject(raw)
+		return x.Indexer.FromObject(raw)
 	case x.packed == nil:
 		return false, nil, nil
 	}
 	return true, x.packed(p), nil
+}
+
+// withPackedDeposits lets the indexes of the table of deposits accept packed rows.
+func withPackedDeposits(t table[*fsmpb.Deposit]) table[*fsmpb.Deposit] {
+	packed := map[string]func(*packedDeposit) []byte{
+		indexID: (*packedDeposit).pubkey, indexSigned: (*packedDeposit).signedKey,
+	}
+	for name, x := range t.schema.Indexes {
+		x.Indexer = depositIndex{Indexer: x.Indexer, packed: packed[name]}
+	}
+	return t
 }
 
 func (p *packedDeposit) pubkey() []byte { return p.key[:] }

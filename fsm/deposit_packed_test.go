@@ -22,7 +22,7 @@ func TestPackedDepositKeepsItsRowAndIndexKeys(t *testing.T) {
 	packed, ok := pack(d).(*packedDeposit)
 	require.True(t, ok)
 	require.True(t, proto.Equal(d, unpack(packed).(proto.Message)))
-	for name, x := range depositTable().Indexes {
+	for name, x := range tableDeposits.schema.Indexes {
 		in, key, err := x.Indexer.FromObject(d)
 		require.NoError(t, err)
 		packedIn, packedKey, err := x.Indexer.FromObject(packed)
@@ -33,12 +33,12 @@ func TestPackedDepositKeepsItsRowAndIndexKeys(t *testing.T) {
 	d.State = fsmpb.DepositState_DEPOSIT_STATE_MINED
 	require.Same(t, d, pack(d), "only what is final is packed")
 
-	raw, err := r.View().txn.First(tableDeposits, indexID, keys[1])
+	raw, err := r.View().txn.First(tableDeposits.name, indexID, keys[1])
 	require.NoError(t, err)
 	require.IsType(t, &packedDeposit{}, raw)
 	restored := New()
 	require.NoError(t, restored.Restore(bytes.NewReader(snapshot(t, r.View()))))
-	raw, err = restored.View().txn.First(tableDeposits, indexID, keys[1])
+	raw, err = restored.View().txn.First(tableDeposits.name, indexID, keys[1])
 	require.NoError(t, err)
 	require.IsType(t, &packedDeposit{}, raw)
 }
@@ -162,11 +162,11 @@ func TestSnapshotRowsShareMemory(t *testing.T) {
 	v := restored.View()
 	require.Same(t, v.Key(keys[0]).GetHolder(), v.Key(keys[1]).GetHolder())
 	require.Same(t, &v.Key(keys[0]).GetPubkey()[0], &v.Allocation("ns", "a").GetKeys()[0][0])
-	raw, err := v.txn.First(tableKeys, indexID, keys[0])
+	raw, err := v.txn.First(tableKeys.name, indexID, keys[0])
 	require.NoError(t, err)
 	require.Same(t, v.Key(keys[0]), raw)
 	for _, v := range []*View{r.View(), v} {
-		raw, err = v.txn.First(tableDeposits, indexID, keys[0])
+		raw, err = v.txn.First(tableDeposits.name, indexID, keys[0])
 		require.NoError(t, err)
 		require.Same(t, &v.Key(keys[0]).GetPubkey()[0], &raw.(*packedDeposit).key[0])
 	}

@@ -4,14 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"iter"
-	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
 // planStakeChange adds a top-up, withdrawal, exit or consolidation. The command's ID is an
@@ -35,7 +33,7 @@ func (w depositTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 	case w.follows(frontRunKeysAreRetired) && isTopUp && wasFrontRun(w.key(op.GetPubkey())):
 		return Result{Refusal: refuseKeyRetired(hexName(op.GetPubkey()), RetiredForeign)}
 	}
-	for other := range rows[*fsmpb.StakeChange](w.txn, tableStakeChanges, indexChangesOfKey, op.GetPubkey()...) {
+	for other := range rows(w.txn, tableStakeChanges, indexChangesOfKey, op.GetPubkey()...) {
 		if isOpenChange(other) {
 			return Result{Refusal: refuseStakeChangeOpen(hexName(op.GetPubkey()), other.GetId())}
 		}
@@ -215,8 +213,8 @@ func isPossibleOutcome(s *fsmpb.StakeChange, c *fsmpb.FinishStakeChange) bool {
 // once. Every other change is stored as finished and without a nonce, so that its ID cannot be used
 // again. [restoreTxn.settleAccount] later records the dropped nonces as skipped.
 func (w depositTxn) rewindStakeChanges(old *entryTxn) {
-	changes := collectRows(rowsFrom[*fsmpb.StakeChange](w.txn, tableStakeChanges, nil))
-	for _, s := range append(changes, collectRows(rowsFrom[*fsmpb.StakeChange](old.txn, tableStakeChanges, nil))...) {
+	changes := collectRows(rowsFrom(w.txn, tableStakeChanges, nil))
+	for _, s := range append(changes, collectRows(rowsFrom(old.txn, tableStakeChanges, nil))...) {
 		if len(w.stakeChange(s.GetId()).GetAttempts()) > 0 {
 			continue
 		}
@@ -234,7 +232,7 @@ func (w depositTxn) rewindStakeChanges(old *entryTxn) {
 }
 
 func (w depositTxn) stakeChange(id string) *fsmpb.StakeChange {
-	return rowByID[*fsmpb.StakeChange](w.txn, tableStakeChanges, []byte(id))
+	return rowByID(w.txn, tableStakeChanges, []byte(id))
 }
 
 func (w depositTxn) putStakeChange(s *fsmpb.StakeChange, action auditaction.Action, detail string) {
@@ -243,8 +241,6 @@ func (w depositTxn) putStakeChange(s *fsmpb.StakeChange, action auditaction.Acti
 }
 
 const (
-	tableStakeChanges = "stake_changes"
-
 	// indexChangesOfKey has all changes by public key.
 	indexChangesOfKey = "key"
 	// indexOpenChanges has the planned and pending changes, oldest first.
@@ -256,22 +252,6 @@ const (
 	indexAwaitsVerdict = "awaited"
 )
 
-func stakeChangeTable() *memdb.TableSchema {
-	byAge := func(s *fsmpb.StakeChange) []byte { return append(orderKey(s.GetPlannedAtMs()), s.GetId()...) }
-	return newTable(
-		tableStakeChanges,
-		func(s *fsmpb.StakeChange) []byte { return []byte(s.GetId()) },
-		partialIndex(indexChangesOfKey, nil, func(s *fsmpb.StakeChange) []byte {
-			return slices.Concat(s.GetOperation().GetPubkey(), []byte(s.GetId()))
-		}),
-		partialIndex(indexOpenChanges, isOpenChange, byAge),
-		partialIndex(indexAwaitsVerdict, awaitsVerdict, byAge),
-		partialIndex(indexTopUps, func(s *fsmpb.StakeChange) bool {
-			return s.GetOperation().GetKind() == fsmpb.StakeOperation_KIND_TOP_UP && len(s.GetAttempts()) > 0
-		}, byAge),
-	)
-}
-
 func isOpenChange(s *fsmpb.StakeChange) bool {
 	return s.GetState() == fsmpb.StakeChange_STATE_PLANNED || s.GetState() == fsmpb.StakeChange_STATE_PENDING
 }
@@ -280,17 +260,17 @@ func awaitsVerdict(s *fsmpb.StakeChange) bool { return s.GetVerdict() == fsmpb.V
 
 // StakeChange returns a top-up, withdrawal or consolidation, or nil if the ID is unknown.
 func (v *View) StakeChange(id string) *fsmpb.StakeChange {
-	return rowByID[*fsmpb.StakeChange](v.txn, tableStakeChanges, []byte(id))
+	return rowByID(v.txn, tableStakeChanges, []byte(id))
 }
 
 // StakeChanges iterates over the stake changes in the order of their IDs, starting at from.
 func (v *View) StakeChanges(from string) iter.Seq[*fsmpb.StakeChange] {
-	return rowsFrom[*fsmpb.StakeChange](v.txn, tableStakeChanges, []byte(from))
+	return rowsFrom(v.txn, tableStakeChanges, []byte(from))
 }
 
 // StakeChangesOf iterates over the changes of one key.
 func (v *View) StakeChangesOf(pubkey []byte) iter.Seq[*fsmpb.StakeChange] {
-	return rows[*fsmpb.StakeChange](v.txn, tableStakeChanges, indexChangesOfKey, pubkey...)
+	return rows(v.txn, tableStakeChanges, indexChangesOfKey, pubkey...)
 }
 
 // OpenStakeChangeOf returns the planned or pending change of a key, or nil if there is none.
@@ -305,13 +285,13 @@ func (v *View) OpenStakeChangeOf(pubkey []byte) *fsmpb.StakeChange {
 
 // OpenStakeChanges iterates over planned and pending changes, oldest first.
 func (v *View) OpenStakeChanges() iter.Seq[*fsmpb.StakeChange] {
-	return rows[*fsmpb.StakeChange](v.txn, tableStakeChanges, indexOpenChanges)
+	return rows(v.txn, tableStakeChanges, indexOpenChanges)
 }
 
 // AwaitedStakeChanges iterates over the stake changes whose transaction is finalized, but whose
 // effect is not known yet. The beacon chain may accept or ignore each of them.
 func (v *View) AwaitedStakeChanges() iter.Seq[*fsmpb.StakeChange] {
-	return rows[*fsmpb.StakeChange](v.txn, tableStakeChanges, indexAwaitsVerdict)
+	return rows(v.txn, tableStakeChanges, indexAwaitsVerdict)
 }
 
 // IsStakeChange reports whether txHash belongs to one of the cluster's own stake changes for the
@@ -327,5 +307,5 @@ func (v *View) IsStakeChange(pubkey, txHash []byte) bool {
 
 // TopUpsToday iterates over the signed top-ups of the last 24 hours of cluster time.
 func (v *View) TopUpsToday() iter.Seq[*fsmpb.StakeChange] {
-	return rowsOfLastDay[*fsmpb.StakeChange](v, tableStakeChanges, indexTopUps)
+	return rowsOfLastDay(v, tableStakeChanges, indexTopUps)
 }

@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"fmt"
-	"iter"
 	"math"
 	"slices"
 
@@ -41,7 +39,7 @@ type entryTxn struct {
 
 func beginEntry(db *memdb.MemDB, index, term uint64) *entryTxn {
 	txn := db.Txn(true)
-	meta := copyMeta(rowByID[*fsmpb.Meta](txn, tableMeta, []byte{0}))
+	meta := copyMeta(rowByID(txn, tableMeta, []byte{0}))
 	meta.AppliedIndex = index
 	meta.AppliedTerm = term
 	return &entryTxn{txn: txn, meta: meta, index: index, term: term}
@@ -107,77 +105,19 @@ func (w *entryTxn) deleteDeposit(d *fsmpb.Deposit) {
 }
 
 func (w *entryTxn) key(pubkey []byte) *fsmpb.Key {
-	return rowByID[*fsmpb.Key](w.txn, tableKeys, pubkey)
+	return rowByID(w.txn, tableKeys, pubkey)
 }
 
 func (w *entryTxn) deposit(pubkey []byte) *fsmpb.Deposit {
-	return rowByID[*fsmpb.Deposit](w.txn, tableDeposits, pubkey)
+	return rowByID(w.txn, tableDeposits, pubkey)
 }
 
 func (w *entryTxn) allocation(p *fsmpb.Pod) *fsmpb.Allocation {
-	return rowByID[*fsmpb.Allocation](w.txn, tableAllocations, podKey(p.GetNamespace(), p.GetName()))
+	return rowByID(w.txn, tableAllocations, podKey(p.GetNamespace(), p.GetName()))
 }
 
 func (w *entryTxn) request(p *fsmpb.Pod) *fsmpb.Request {
-	return rowByID[*fsmpb.Request](w.txn, tableRequests, podKey(p.GetNamespace(), p.GetName()))
-}
-
-// rowByID returns the row with this id, or nil if there is none. No row has an empty id.
-func rowByID[T any](txn *memdb.Txn, table string, id []byte) T {
-	if len(id) == 0 {
-		var none T
-		return none
-	}
-	row, err := txn.First(table, indexID, id)
-	return rowOf[T](row, err)
-}
-
-// lowestRow returns the first row of a partial index, or nil if it is empty.
-func lowestRow[T any](txn *memdb.Txn, table, index string) T {
-	row, err := txn.Lowest(table, index)
-	return rowOf[T](row, err)
-}
-
-// rows iterates over the rows of an index whose keys have the prefix. It does not see changes made
-// during the iteration.
-func rows[T any](txn *memdb.Txn, table, index string, prefix ...byte) iter.Seq[T] {
-	return func(yield func(T) bool) {
-		must(txn.Prefix(table, index, prefix, func(row any) bool { return yield(rowOf[T](row, nil)) }))
-	}
-}
-
-// must panics on errors that only a programming error can cause.
-func must(err error) {
-	if err != nil {
-		panic(fmt.Sprintf("state: %v", err))
-	}
-}
-
-func rowOf[T any](row any, err error) T {
-	var none T
-	if err != nil {
-		panic(fmt.Sprintf("state: %v", err))
-	}
-	if row == nil {
-		return none
-	}
-	typed, ok := unpack(row).(T)
-	if !ok {
-		panic(fmt.Sprintf("state: row of type %T, want %T", row, none))
-	}
-	return typed
-}
-
-func mustInsert(txn *memdb.Txn, table string, row any) {
-	if err := txn.Insert(table, pack(row)); err != nil {
-		panic(fmt.Sprintf("insert into %s: %v", table, err))
-	}
-}
-
-func mustDelete(txn *memdb.Txn, table string, row any) {
-	if err := txn.Delete(table, row); err != nil {
-		panic(fmt.Sprintf("delete from %s: %v", table, err))
-	}
+	return rowByID(w.txn, tableRequests, podKey(p.GetNamespace(), p.GetName()))
 }
 
 // Rows are immutable, so a row is changed by storing a shallow copy. The copy shares all bytes and
@@ -357,34 +297,9 @@ func copySeal(s *fsmpb.SealState) *fsmpb.SealState {
 	return c
 }
 
-// firstWithPrefix returns the first row of an index with this prefix, or nil if there is none.
-func firstWithPrefix[T any](txn *memdb.Txn, table, index string, prefix []byte) (row T) {
-	for row = range rows[T](txn, table, index, prefix...) {
-		break
-	}
-	return row
-}
-
-// countWithPrefix counts the rows of an index whose keys have the prefix.
-func countWithPrefix(txn *memdb.Txn, table, index string, prefix []byte) int {
-	n, err := txn.Count(table, index, prefix, prefix)
-	must(err)
-	return n
-}
-
-// collectRows collects all rows into a slice. Callers use it when they will modify the table while
-// they loop over the rows.
-func collectRows[T any](seq iter.Seq[T]) []T {
-	var list []T
-	for row := range seq {
-		list = append(list, row)
-	}
-	return list
-}
-
 // hasRows reports whether a table has at least one row.
-func (w *entryTxn) hasRows(table string) bool {
-	row, err := w.txn.Lowest(table, indexID)
+func (w *entryTxn) hasRows(t anyTable) bool {
+	row, err := w.txn.Lowest(t.describe().name, indexID)
 	return err != nil || row != nil
 }
 

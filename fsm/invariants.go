@@ -116,7 +116,7 @@ func (c *invariantChecker) checkRequests() {
 			k = w.keys().firstPaidKey(pool)
 		}
 		if k == nil && c.view.shortfallOf(pool) > 0 {
-			k = lowestRow[*fsmpb.Key](w.txn, tableKeys, indexGenerated)
+			k = lowestRow(w.txn, tableKeys, indexGenerated)
 		}
 		if k == nil && unreservedDemand(w.txn, pool) > dueKeys(w.txn, c.meta, pool) {
 			k = w.keys().firstAvailable(pool)

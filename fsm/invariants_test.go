@@ -35,7 +35,7 @@ func TestCheckDetectsEveryBrokenInvariant(t *testing.T) {
 			mustInsert(txn, tableKeys, k)
 		},
 		"free key without proof": func(v *View, txn *memdb.Txn) {
-			k := copyKey(lowestRow[*fsmpb.Key](txn, tableKeys, indexFree))
+			k := copyKey(lowestRow(txn, tableKeys, indexFree))
 			k.Fence = 99
 			mustInsert(txn, tableKeys, k)
 		},
@@ -50,7 +50,7 @@ func TestCheckDetectsEveryBrokenInvariant(t *testing.T) {
 			mustInsert(txn, tableRequests, r)
 		},
 		"reservation that nobody knows": func(v *View, txn *memdb.Txn) {
-			k := copyKey(lowestRow[*fsmpb.Key](txn, tableKeys, indexFree))
+			k := copyKey(lowestRow(txn, tableKeys, indexFree))
 			k.ReservedBy = "ns/nobody"
 			mustInsert(txn, tableKeys, k)
 		},

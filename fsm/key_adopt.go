@@ -163,7 +163,7 @@ func (w keyTxn) checkIndexes(found []*fsmpb.FoundKey) *Refusal {
 	if len(unknown) == 0 {
 		return nil
 	}
-	for k := range rows[*fsmpb.Key](w.txn, tableKeys, indexID) {
+	for k := range rows(w.txn, tableKeys, indexID) {
 		if pubkey, ok := unknown[k.GetIndex()]; ok && !k.GetImported() {
 			return refuseIndexKeyDiffers(k.GetIndex(), k.GetPubkey(), pubkey)
 		}

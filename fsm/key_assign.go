@@ -127,7 +127,7 @@ func (w keyTxn) dropExcessDeposits(pool uint32) {
 	if remainingDeposits(w.txn, pool) >= 0 {
 		return
 	}
-	unpaid := collectRows(rows[*fsmpb.Deposit](w.txn, tableDeposits, indexUnpaid, poolKey(pool)...))
+	unpaid := collectRows(rows(w.txn, tableDeposits, indexUnpaid, poolKey(pool)...))
 	for _, d := range slices.Backward(unpaid) {
 		if remainingDeposits(w.txn, pool) < 0 {
 			w.dropPlannedDeposit(d)
@@ -136,11 +136,11 @@ func (w keyTxn) dropExcessDeposits(pool uint32) {
 }
 
 func firstUnfilled(txn *memdb.Txn, pool uint32) *fsmpb.Request {
-	return firstWithPrefix[*fsmpb.Request](txn, tableRequests, indexUnfilled, poolKey(pool))
+	return firstWithPrefix(txn, tableRequests, indexUnfilled, poolKey(pool))
 }
 
 func (w keyTxn) firstKey(index string, pool uint32) *fsmpb.Key {
-	return firstWithPrefix[*fsmpb.Key](w.txn, tableKeys, index, poolKey(pool))
+	return firstWithPrefix(w.txn, tableKeys, index, poolKey(pool))
 }
 
 func (w keyTxn) fillRequests(pool uint32) {
@@ -160,7 +160,7 @@ func (w keyTxn) reservePausedKeys(pool uint32) {
 	if nextPaused(pool) == nil {
 		return
 	}
-	for _, r := range collectRows(rows[*fsmpb.Request](w.txn, tableRequests, indexUnfilled, poolKey(pool)...)) {
+	for _, r := range collectRows(rows(w.txn, tableRequests, indexUnfilled, poolKey(pool)...)) {
 		if r.GetRemote() && !w.reserveKeys(copyRequest(r), nextPaused) {
 			return
 		}
@@ -216,7 +216,7 @@ func (w keyTxn) firstPaidKey(pool uint32) *fsmpb.Key {
 	if k := w.firstKey(indexFree, pool); k != nil {
 		return k
 	}
-	for k := range rows[*fsmpb.Key](w.txn, tableKeys, indexDepositing, poolKey(pool)...) {
+	for k := range rows(w.txn, tableKeys, indexDepositing, poolKey(pool)...) {
 		if !isPlanned(w.deposit(k.GetPubkey())) {
 			return k
 		}
@@ -259,7 +259,7 @@ func (w keyTxn) firstAvailable(pool uint32) *fsmpb.Key {
 	if k != nil || remainingDeposits(w.txn, pool) <= 0 {
 		return k
 	}
-	return lowestRow[*fsmpb.Key](w.txn, tableKeys, indexGenerated)
+	return lowestRow(w.txn, tableKeys, indexGenerated)
 }
 
 // swapPlannedDeposit drops the unsigned deposit d. The request that was waiting for d reserves an

@@ -7,10 +7,6 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// tableCredentials has a row only for a validator whose withdrawal credentials cannot be derived
-// from the key's deposit, so most keys need no further memory.
-const tableCredentials = "observed_credentials"
-
 const credentialsLength = 32
 
 // RecordsCredentials reports whether the cluster's feature level allows it to record the
@@ -21,7 +17,7 @@ func (v *View) RecordsCredentials() bool { return v.Meta().GetFeatureLevel() >= 
 // are unknown. The result is what the beacon chain last showed. If no beacon node has reported the
 // validator, the credentials are derived from its deposit and from the cluster's stake changes.
 func (v *View) CurrentCredentials(k *fsmpb.Key) []byte {
-	if observed := rowByID[*fsmpb.ObservedCredentials](v.txn, tableCredentials, k.GetPubkey()); observed != nil {
+	if observed := rowByID(v.txn, tableCredentials, k.GetPubkey()); observed != nil {
 		return observed.GetCredentials()
 	}
 	credentials := k.GetAdopted().GetCredentials()

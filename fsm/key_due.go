@@ -29,14 +29,14 @@ func dueKeysUpTo(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32, limit int) int {
 	if !requestsAwaitDueKeys.holdsIn(meta) {
 		return 0
 	}
-	due, err := txn.Len(tableKeys, indexKeyFreeAt)
+	due, err := txn.Len(tableKeys.name, indexKeyFreeAt)
 	must(err)
 	if due > 0 && hasPools(txn) {
 		due = countWithPrefix(txn, tableKeys, indexDue, poolKey(pool))
 	}
 	due += pausedFreeKeys(txn, pool)
 	due += awaitedKeys(txn, meta, pool)
-	for a := range rows[*fsmpb.Allocation](txn, tableAllocations, indexDue, poolKey(pool)...) {
+	for a := range rows(txn, tableAllocations, indexDue, poolKey(pool)...) {
 		if due >= limit {
 			break
 		}
@@ -51,11 +51,11 @@ func dueKeysUpTo(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32, limit int) int {
 func awaitedKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) (n int) {
 	confirmed := meta.GetRestore().GetConfirmedFence()
 	for _, id := range poolsAwaitedBy(pool) {
-		restored, err := txn.Count(tableKeys, indexAwaitsOperator, poolKey(id), inPoolOrder(id, confirmed))
+		restored, err := txn.Count(tableKeys.name, indexAwaitsOperator, poolKey(id), inPoolOrder(id, confirmed))
 		must(err)
 		n += restored
 		if importedKeysAreDue.holdsIn(meta) {
-			imported, err := txn.Count(tableKeys, indexAwaitedImports, inPoolOrder(id, confirmed+1), poolKey(id))
+			imported, err := txn.Count(tableKeys.name, indexAwaitedImports, inPoolOrder(id, confirmed+1), poolKey(id))
 			must(err)
 			n += imported
 		}
@@ -93,7 +93,7 @@ func (v *View) AwaitedImports(pool uint32) iter.Seq[*fsmpb.Key] {
 	if !importedKeysAreDue.holdsIn(v.Meta()) {
 		return func(func(*fsmpb.Key) bool) {}
 	}
-	return rows[*fsmpb.Key](v.txn, tableKeys, indexAwaitedImports, poolKey(pool)...)
+	return rows(v.txn, tableKeys, indexAwaitedImports, poolKey(pool)...)
 }
 
 // AwaitsConfirmation reports whether a request lacks keys while imported keys of its pool wait for
@@ -123,7 +123,7 @@ func (v *View) AwaitedSinceRestore(pool uint32) iter.Seq[*fsmpb.Key] {
 	confirmed := v.Meta().GetRestore().GetConfirmedFence()
 	return func(yield func(*fsmpb.Key) bool) {
 		for _, id := range poolsAwaitedBy(pool) {
-			for k := range rows[*fsmpb.Key](v.txn, tableKeys, indexAwaitsOperator, poolKey(id)...) {
+			for k := range rows(v.txn, tableKeys, indexAwaitsOperator, poolKey(id)...) {
 				if k.GetFence() > confirmed {
 					break
 				}
@@ -152,7 +152,7 @@ func pausedFreeKeys(txn *memdb.Txn, pool uint32) int {
 // need a key that is free but paused. The result is nil if the requests can be served without
 // paused keys.
 func (v *View) AwaitedPause(pool uint32) *fsmpb.Pause {
-	k := firstWithPrefix[*fsmpb.Key](v.txn, tableKeys, indexPaused, poolKey(pool))
+	k := firstWithPrefix(v.txn, tableKeys, indexPaused, poolKey(pool))
 	if k == nil || unreservedDemand(v.txn, pool) <= dueKeys(v.txn, v.Meta(), pool)-pausedFreeKeys(v.txn, pool) {
 		return nil
 	}
@@ -172,7 +172,7 @@ func dueKeysOf(txn *memdb.Txn, a *fsmpb.Allocation) (atMS uint64, n int) {
 	if !isDue(a) {
 		return 0, 0
 	}
-	successor := rowByID[*fsmpb.Request](txn, tableRequests, podKey(a.GetPod().GetNamespace(), a.GetPod().GetName()))
+	successor := rowByID(txn, tableRequests, podKey(a.GetPod().GetNamespace(), a.GetPod().GetName()))
 	atMS = a.GetFreeAtMs()
 	if a.GetProof() == nil {
 		atMS = a.GetLeaseUntilMs() + a.GetLeaseWaitMs()
@@ -183,7 +183,7 @@ func dueKeysOf(txn *memdb.Txn, a *fsmpb.Allocation) (atMS uint64, n int) {
 // unreservedDemand counts the keys that requests have yet to reserve.
 func unreservedDemand(txn *memdb.Txn, pool uint32) int {
 	n := 0
-	for r := range rows[*fsmpb.Request](txn, tableRequests, indexUnfilled, poolKey(pool)...) {
+	for r := range rows(txn, tableRequests, indexUnfilled, poolKey(pool)...) {
 		n += int(r.GetWant()) - len(r.GetReserved())
 	}
 	return n
@@ -207,7 +207,7 @@ func hasDueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) bool {
 // time. It takes into account that older requests are served first.
 func (v *View) DueFor(r *fsmpb.Request) (atMS uint64) {
 	needed := 0
-	for other := range rows[*fsmpb.Request](v.txn, tableRequests, indexUnfilled, poolKey(r.GetPool())...) {
+	for other := range rows(v.txn, tableRequests, indexUnfilled, poolKey(r.GetPool())...) {
 		if other.GetSeq() <= r.GetSeq() {
 			needed += int(other.GetWant()) - len(other.GetReserved())
 		}
@@ -217,7 +217,7 @@ func (v *View) DueFor(r *fsmpb.Request) (atMS uint64) {
 		keys int
 	}
 	var due []batch
-	for k := range rows[*fsmpb.Key](v.txn, tableKeys, indexKeyFreeAt) {
+	for k := range rows(v.txn, tableKeys, indexKeyFreeAt) {
 		if PoolID(k) != r.GetPool() {
 			continue
 		}
@@ -226,7 +226,7 @@ func (v *View) DueFor(r *fsmpb.Request) (atMS uint64) {
 			break
 		}
 	}
-	for a := range rows[*fsmpb.Allocation](v.txn, tableAllocations, indexDue, poolKey(r.GetPool())...) {
+	for a := range rows(v.txn, tableAllocations, indexDue, poolKey(r.GetPool())...) {
 		if at, n := dueKeysOf(v.txn, a); n > 0 {
 			due = append(due, batch{at, n})
 		}

@@ -18,8 +18,6 @@ import (
 //
 // restore_erasures.go keeps a key erased when an older backup is restored.
 
-const tableErasures = "erasures"
-
 // MaxErasedKeys is the maximum number of keys in one EraseKeys command.
 const MaxErasedKeys = 1000
 
@@ -34,12 +32,12 @@ func IsWithdrawn(k *fsmpb.Key) bool {
 
 // Erasure returns the record of a key's erasure, or nil if the key is not erased.
 func (v *View) Erasure(pubkey []byte) *fsmpb.Erasure {
-	return rowByID[*fsmpb.Erasure](v.txn, tableErasures, pubkey)
+	return rowByID(v.txn, tableErasures, pubkey)
 }
 
 // Erasures iterates over the records of all erased keys.
 func (v *View) Erasures() iter.Seq[*fsmpb.Erasure] {
-	return rowsFrom[*fsmpb.Erasure](v.txn, tableErasures, nil)
+	return rowsFrom(v.txn, tableErasures, nil)
 }
 
 // eraseKeys erases all keys or none. A key that is erased already does not change.
@@ -105,7 +103,7 @@ func (v *View) AwaitsExit(k *fsmpb.Key) bool {
 func (w keyTxn) isImportUndone(k *fsmpb.Key) bool {
 	r := w.meta.GetRestore()
 	isKey := func(pubkey []byte) bool { return slices.Equal(pubkey, k.GetPubkey()) }
-	hasRow := rowByID[*fsmpb.UndoneImport](w.txn, tableUndoneImports, k.GetPubkey()) != nil
+	hasRow := rowByID(w.txn, tableUndoneImports, k.GetPubkey()) != nil
 	// A restore before [restoresNoteAllSecrets] has left no rows.
 	isListed := hasRow || slices.ContainsFunc(r.GetFirstDiscardedImports(), isKey)
 	return k.GetFence() <= r.GetConfirmedFence() && isListed

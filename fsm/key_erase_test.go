@@ -227,7 +227,7 @@ func TestErasureIsRefusedAfterEveryUndoneImport(t *testing.T) {
 	}
 	read, err := decodeSnapshot(bytes.NewReader(snapshot(t, r.View())))
 	require.NoError(t, err)
-	require.NotNil(t, rowByID[*fsmpb.UndoneImport](read.view().txn, tableUndoneImports, key))
+	require.NotNil(t, rowByID(read.view().txn, tableUndoneImports, key))
 	r.ok(erasureOf(untouched, "e"))
 }
 

@@ -45,18 +45,9 @@ func (v *View) enforceable(limit DailyExitLimit) DailyExitLimit {
 }
 
 const (
-	tableCountedExits = "counted_exits"
 	// indexByNonAdmins has the exits that count toward a limit that exempts admins, by pool.
 	indexByNonAdmins = "by_non_admins"
 )
-
-func countedExitTable() *memdb.TableSchema {
-	byEnd := func(e *fsmpb.CountedExit) []byte { return append(orderKey(e.GetUntilMs()), e.GetPubkey()...) }
-	byPool := func(e *fsmpb.CountedExit) []byte { return append(poolKey(e.GetPool()), byEnd(e)...) }
-	return newTable(tableCountedExits, (*fsmpb.CountedExit).GetPubkey,
-		partialIndex(indexOrder, nil, byEnd), partialIndex(indexOfPool, nil, byPool),
-		partialIndex(indexByNonAdmins, (*fsmpb.CountedExit).GetByNonAdmin, byPool))
-}
 
 // ExitsToday returns for how many validators of a pool any caller had an exit within 24 hours.
 func (v *View) ExitsToday(pool uint32) int { return exitsToday(v.txn, pool, DailyExitLimit{}) }
@@ -77,7 +68,7 @@ func exitsToday(txn *memdb.Txn, pool uint32, limit DailyExitLimit) int {
 // without being counted. An exit that an admin had only signed is not enough for other callers:
 // protocols have all their exits signed in advance, and that must not lift the limit.
 func (v *View) IsExitAllowed(limit DailyExitLimit, pubkey []byte) bool {
-	counted := rowByID[*fsmpb.CountedExit](v.txn, tableCountedExits, pubkey)
+	counted := rowByID(v.txn, tableCountedExits, pubkey)
 	if limit.ExemptsAdmins {
 		return counted.GetByNonAdmin() || v.SubmittedExit(pubkey) != nil
 	}
@@ -189,7 +180,7 @@ func (w keyTxn) countExits(pubkeys [][]byte, limit DailyExitLimit) *Refusal {
 // expireCountedExits deletes the exits that are a day old.
 func (w keyTxn) expireCountedExits() {
 	for {
-		oldest := lowestRow[*fsmpb.CountedExit](w.txn, tableCountedExits, indexOrder)
+		oldest := lowestRow(w.txn, tableCountedExits, indexOrder)
 		if oldest == nil || oldest.GetUntilMs() > w.meta.GetClusterTimeMs() {
 			return
 		}
@@ -201,7 +192,7 @@ func (w keyTxn) expireCountedExits() {
 // from the discarded state, so that the restore does not reset the limit. Each exit keeps the
 // remainder of its 24 hours.
 func (w keyTxn) keepCountedExits(old *entryTxn) {
-	for exit := range rowsFrom[*fsmpb.CountedExit](old.txn, tableCountedExits, nil) {
+	for exit := range rowsFrom(old.txn, tableCountedExits, nil) {
 		pool, exists := w.restores().samePool(old, exit.GetPool())
 		if !exists {
 			continue
@@ -216,7 +207,7 @@ func (w keyTxn) keepCountedExits(old *entryTxn) {
 
 func (c *invariantChecker) checkCountedExits() {
 	now := c.meta.GetClusterTimeMs()
-	for exit := range rowsFrom[*fsmpb.CountedExit](c.view.txn, tableCountedExits, nil) {
+	for exit := range rowsFrom(c.view.txn, tableCountedExits, nil) {
 		if exit.GetUntilMs() <= now || exit.GetUntilMs() > now+DayMS {
 			c.failf("the exit of key %x counts until %d ms, and it is %d", exit.GetPubkey(), exit.GetUntilMs(), now)
 		}

@@ -14,21 +14,19 @@ import (
 // only signed, and not submitted, never enters that table. A row stays after the exit is included
 // in a block, because a reorg can undo that. The row is deleted when the validator has exited.
 
-const tableSubmittedExits = "submitted_exits"
-
 // TracksExits reports whether the cluster's feature level allows it to record submitted exits.
 func (v *View) TracksExits() bool { return v.Meta().GetFeatureLevel() >= RevocationLevel }
 
 // SubmittedExit returns the exit that the cluster has submitted for a key, or nil if there is none.
 func (v *View) SubmittedExit(pubkey []byte) *fsmpb.SubmittedExit {
-	return rowByID[*fsmpb.SubmittedExit](v.txn, tableSubmittedExits, pubkey)
+	return rowByID(v.txn, tableSubmittedExits, pubkey)
 }
 
 // AwaitedExits iterates over the submitted exits that the chain did not show when it was last read,
 // each with its key.
 func (v *View) AwaitedExits() iter.Seq2[*fsmpb.Key, *fsmpb.SubmittedExit] {
 	return func(yield func(*fsmpb.Key, *fsmpb.SubmittedExit) bool) {
-		for exit := range rowsFrom[*fsmpb.SubmittedExit](v.txn, tableSubmittedExits, nil) {
+		for exit := range rowsFrom(v.txn, tableSubmittedExits, nil) {
 			k := v.Key(exit.GetPubkey())
 			awaited := k != nil && !HasExitEpoch(k)
 			if awaited && !yield(k, exit) {
@@ -88,7 +86,7 @@ func (w keyTxn) endSubmittedExit(k *fsmpb.Key) {
 // backup's exits. An exit whose key the backup lacks is kept too, and is sent again if the key
 // returns.
 func (w keyTxn) keepSubmittedExits(old *entryTxn) {
-	for exit := range rowsFrom[*fsmpb.SubmittedExit](old.txn, tableSubmittedExits, nil) {
+	for exit := range rowsFrom(old.txn, tableSubmittedExits, nil) {
 		if !HasExited(w.key(exit.GetPubkey())) {
 			mustInsert(w.txn, tableSubmittedExits, exit)
 		}
@@ -96,7 +94,7 @@ func (w keyTxn) keepSubmittedExits(old *entryTxn) {
 }
 
 func (c *invariantChecker) checkSubmittedExits() {
-	for exit := range rowsFrom[*fsmpb.SubmittedExit](c.view.txn, tableSubmittedExits, nil) {
+	for exit := range rowsFrom(c.view.txn, tableSubmittedExits, nil) {
 		if HasExited(c.view.Key(exit.GetPubkey())) {
 			c.failf("the exit of key %x is still submitted, although its validator has exited", exit.GetPubkey())
 		}

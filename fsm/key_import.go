@@ -99,7 +99,7 @@ func IsQuarantinedWithoutPod(k *fsmpb.Key) bool {
 // QuarantinedWithoutPod iterates over the quarantined keys that belong to no pod's allocation,
 // oldest first.
 func (v *View) QuarantinedWithoutPod() iter.Seq[*fsmpb.Key] {
-	return rows[*fsmpb.Key](v.txn, tableKeys, indexWithoutPod)
+	return rows(v.txn, tableKeys, indexWithoutPod)
 }
 
 // IsQuarantinedSinceImport reports whether the key is in quarantine because it may be in use
@@ -163,7 +163,7 @@ func (w keyTxn) confirmStopped(c *fsmpb.ConfirmStopped) Result {
 // endQuarantinesWithoutPod frees the keys that have no allocation and whose quarantine has ended.
 func (w keyTxn) endQuarantinesWithoutPod() {
 	var freed []*fsmpb.Key
-	for k := range rows[*fsmpb.Key](w.txn, tableKeys, indexKeyFreeAt) {
+	for k := range rows(w.txn, tableKeys, indexKeyFreeAt) {
 		if freeAt(k) > w.meta.GetClusterTimeMs() {
 			break
 		}
@@ -197,7 +197,7 @@ func depositCheckKey(k *fsmpb.Key) []byte {
 
 // KeysWithDepositCheck iterates over imported keys whose deposit was not found, oldest first.
 func (v *View) KeysWithDepositCheck(check fsmpb.DepositCheck) iter.Seq[*fsmpb.Key] {
-	return rows[*fsmpb.Key](v.txn, tableKeys, indexDepositCheck, byte(check)) //nolint:gosec // there are few states
+	return rows(v.txn, tableKeys, indexDepositCheck, byte(check)) //nolint:gosec // there are few states
 }
 
 // WaitsForDeposit reports whether an imported key must stay in quarantine because its deposit has
@@ -210,7 +210,7 @@ func WaitsForDeposit(k *fsmpb.Key) bool {
 // firstDepositCheck returns the initial state of the search for an imported key's deposit. The
 // search is pending if some member has deposit settings, because such a member reads the chain.
 func (w keyTxn) firstDepositCheck() fsmpb.DepositCheck {
-	for m := range rowsFrom[*fsmpb.Member](w.txn, tableMembers, nil) {
+	for m := range rowsFrom(w.txn, tableMembers, nil) {
 		if m.GetDepositSettings() != "" && w.follows(importsNeedADeposit) {
 			return fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING
 		}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
 // A pod repeats the same request at every start. If one of its keys has left since, the request
@@ -35,7 +34,6 @@ import (
 //     them before other free keys, so that pods which restart together do not swap their keys.
 
 const (
-	tableLostKeys = "lost_keys"
 	// indexFreeAfterPod has the keys of [isFreeAfterAPod], by pool and pod.
 	indexFreeAfterPod = "free_after_pod"
 )
@@ -47,15 +45,11 @@ func isFreeAfterAPod(k *fsmpb.Key) bool { return k.GetFormerHolder() != "" && is
 func (w keyTxn) preferFormerKey(r *fsmpb.Request, k *fsmpb.Key) *fsmpb.Key {
 	if isUnreservedFree(k) {
 		id := lostKeysID(r.GetPod(), r.GetPool())
-		for former := range rows[*fsmpb.Key](w.txn, tableKeys, indexFreeAfterPod, id...) {
+		for former := range rows(w.txn, tableKeys, indexFreeAfterPod, id...) {
 			return former
 		}
 	}
 	return k
-}
-
-func lostKeysTable() *memdb.TableSchema {
-	return newTable(tableLostKeys, func(l *fsmpb.LostKeys) []byte { return lostKeysID(l.GetPod(), l.GetPool()) })
 }
 
 func lostKeysID(p *fsmpb.Pod, pool uint32) []byte {
@@ -64,13 +58,13 @@ func lostKeysID(p *fsmpb.Pod, pool uint32) []byte {
 
 // LostKeysOf returns what the pod's name has lost in a pool, or nil. The pod's UID is ignored.
 func (v *View) LostKeysOf(p *fsmpb.Pod, pool uint32) *fsmpb.LostKeys {
-	return rowByID[*fsmpb.LostKeys](v.txn, tableLostKeys, lostKeysID(p, pool))
+	return rowByID(v.txn, tableLostKeys, lostKeysID(p, pool))
 }
 
 // LostKeys iterates over the counts that lower a pod's requests, by pool and pod.
 func (v *View) LostKeys() iter.Seq[*fsmpb.LostKeys] {
 	return func(yield func(*fsmpb.LostKeys) bool) {
-		for l := range rowsFrom[*fsmpb.LostKeys](v.txn, tableLostKeys, nil) {
+		for l := range rowsFrom(v.txn, tableLostKeys, nil) {
 			if l.GetCount() > 0 && !v.othersPay(l.GetPool()) && !yield(l) {
 				return
 			}
@@ -98,7 +92,7 @@ func (v *View) subtractLosses(l *fsmpb.LostKeys, asked, lost uint32) uint32 {
 
 // freeFormerKeys counts the free keys of a pool that the pod had last, and can have again at once.
 func (v *View) freeFormerKeys(p *fsmpb.Pod, pool uint32) (n uint32) {
-	for range rows[*fsmpb.Key](v.txn, tableKeys, indexFreeAfterPod, lostKeysID(p, pool)...) {
+	for range rows(v.txn, tableKeys, indexFreeAfterPod, lostKeysID(p, pool)...) {
 		n++
 	}
 	for _, pubkey := range v.Request(p.GetNamespace(), p.GetName()).GetReserved() {
@@ -327,7 +321,7 @@ func needsNoOperator(k *fsmpb.Key) bool {
 
 // losersOf returns the counts of the key's pool that include the key.
 func (w keyTxn) losersOf(k *fsmpb.Key) (losers []*fsmpb.LostKeys) {
-	for l := range rows[*fsmpb.LostKeys](w.txn, tableLostKeys, indexID, poolKey(PoolID(k))...) {
+	for l := range rows(w.txn, tableLostKeys, indexID, poolKey(PoolID(k))...) {
 		if isCounted(l, k) {
 			losers = append(losers, l)
 		}
@@ -394,7 +388,7 @@ func clearingSubject(c *fsmpb.ClearLostKeys) auditSubject {
 
 // checkLostKeys checks that each count belongs to a pool and to a pod's name, not to a UID.
 func (c *invariantChecker) checkLostKeys() {
-	for l := range rowsFrom[*fsmpb.LostKeys](c.view.txn, tableLostKeys, nil) {
+	for l := range rowsFrom(c.view.txn, tableLostKeys, nil) {
 		unknownPool := l.GetPool() != 0 && c.view.PoolByID(l.GetPool()) == nil
 		if unknownPool || l.GetPod().GetUid() != "" || l.GetFence() == 0 || l.GetFence() > c.meta.GetFence() {
 			c.failf("the lost keys of %v in pool %d have fence %d of %d",

@@ -305,7 +305,7 @@ func (w keyTxn) renewLease(c *fsmpb.RenewLease) Result {
 // stops signing long before its lease expires.
 func (w keyTxn) endLeases() {
 	for {
-		a := lowestRow[*fsmpb.Allocation](w.txn, tableAllocations, indexLease)
+		a := lowestRow(w.txn, tableAllocations, indexLease)
 		if a == nil || a.GetLeaseUntilMs() > w.meta.GetClusterTimeMs() {
 			return
 		}

@@ -328,5 +328,5 @@ func isSlashedAndInUse(k *fsmpb.Key) bool {
 
 // SlashedKeys iterates over the keys whose validator is slashed and that are not retired yet.
 func (v *View) SlashedKeys() iter.Seq[*fsmpb.Key] {
-	return rows[*fsmpb.Key](v.txn, tableKeys, indexSlashed)
+	return rows(v.txn, tableKeys, indexSlashed)
 }

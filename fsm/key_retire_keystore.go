@@ -62,8 +62,8 @@ func (v *View) FormerHolders() iter.Seq2[*fsmpb.Key, *fsmpb.Pod] {
 
 // pausesAwaiting returns the pauses that list the pod and must be updated when the pod has stopped.
 func (w keyTxn) pausesAwaiting(pod *fsmpb.Pod) []*fsmpb.Pause {
-	alone := collectRows(rows[*fsmpb.Pause](w.txn, tablePauses, indexFormerHolder, poolPodKey(pod)...))
-	withOthers := collectRows(rows[*fsmpb.Pause](w.txn, tablePauses, indexFormerHolder, []byte(severalPods)...))
+	alone := collectRows(rows(w.txn, tablePauses, indexFormerHolder, poolPodKey(pod)...))
+	withOthers := collectRows(rows(w.txn, tablePauses, indexFormerHolder, []byte(severalPods)...))
 	return slices.DeleteFunc(append(alone, withOthers...), func(p *fsmpb.Pause) bool {
 		changes := w.follows(pausesForgetStoppedPods) || endsWithItsPods(p)
 		return !changes || !pauseListsPod(p, pod)

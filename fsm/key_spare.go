@@ -63,7 +63,7 @@ func (w keyTxn) planSpareKeys() {
 		planned = planned[:last]
 	}
 	for n := have + len(planned); n < wanted; n++ {
-		k := lowestRow[*fsmpb.Key](w.txn, tableKeys, indexGenerated)
+		k := lowestRow(w.txn, tableKeys, indexGenerated)
 		if k == nil {
 			return
 		}
@@ -75,8 +75,8 @@ func (w keyTxn) planSpareKeys() {
 // how many of them are signed, and lists the ones that were never signed, oldest first. A deposit
 // whose transactions were lost is in neither group (see [depositTxn.maySign]).
 func unreservedDeposits(txn *memdb.Txn, pool uint32) (signed int, planned []*fsmpb.Deposit) {
-	for k := range rows[*fsmpb.Key](txn, tableKeys, indexDepositing, poolKey(pool)...) {
-		d := rowByID[*fsmpb.Deposit](txn, tableDeposits, k.GetPubkey())
+	for k := range rows(txn, tableKeys, indexDepositing, poolKey(pool)...) {
+		d := rowByID(txn, tableDeposits, k.GetPubkey())
 		switch {
 		case isUnpaid(d):
 			planned = append(planned, d)
@@ -124,7 +124,7 @@ func (c *invariantChecker) checkSpares() {
 				"beside %d free keys and %d on their way, while %d spare keys are wanted",
 			s.Planned, s.Free, s.OnTheirWay, s.Wanted)
 	}
-	k := lowestRow[*fsmpb.Key](c.view.txn, tableKeys, indexGenerated)
+	k := lowestRow(c.view.txn, tableKeys, indexGenerated)
 	if k != nil && c.view.SpareShortfall() > 0 {
 		c.failf("%d spare keys are missing while key %x is to be had", c.view.SpareShortfall(), k.GetPubkey())
 	}

@@ -87,7 +87,7 @@ func (w keyTxn) poolsToVisit() (pools []uint32) {
 	if !slices.Contains(w.supply.pools, unplacedPoolID) {
 		return slices.Compact(slices.Sorted(slices.Values(w.supply.pools)))
 	}
-	for p := range rowsFrom[*fsmpb.Pool](w.txn, tablePools, nil) {
+	for p := range rowsFrom(w.txn, tablePools, nil) {
 		pools = append(pools, p.GetId())
 	}
 	return pools
@@ -96,10 +96,10 @@ func (w keyTxn) poolsToVisit() (pools []uint32) {
 // poolsNeedingKeys returns the pools in which a request still lacks keys, and the shared pools that
 // have fewer keys than configured.
 func poolsNeedingKeys(txn *memdb.Txn) (pools []uint32) {
-	for r := range rows[*fsmpb.Request](txn, tableRequests, indexUnfilled) {
+	for r := range rows(txn, tableRequests, indexUnfilled) {
 		pools = append(pools, r.GetPool())
 	}
-	for p := range rows[*fsmpb.Pool](txn, tablePools, indexShortOfKeys) {
+	for p := range rows(txn, tablePools, indexShortOfKeys) {
 		pools = append(pools, p.GetId())
 	}
 	slices.Sort(pools)

@@ -39,7 +39,7 @@ func refuseKeystoresOf(pool *fsmpb.Pool) *Refusal {
 
 // withdrawKeystoreRequests withdraws all pending requests that ask for keystores from the pool.
 func (w keyTxn) withdrawKeystoreRequests(pool uint32) {
-	for _, r := range collectRows(rowsFrom[*fsmpb.Request](w.txn, tableRequests, nil)) {
+	for _, r := range collectRows(rowsFrom(w.txn, tableRequests, nil)) {
 		if r.GetPool() == pool && !r.GetRemote() {
 			w.deleteRequest(r)
 		}

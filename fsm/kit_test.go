@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protodelim"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 	"pgregory.net/rapid"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -391,7 +392,30 @@ func sameResult(t rapid.TB, want, got Result) {
 }
 
 // records lists all rows in the order of a snapshot.
-func (v *View) records() iter.Seq[*fsmpb.Record] { return v.recordsWith(nil) }
+func (v *View) records() iter.Seq[*fsmpb.Record] {
+	return func(yield func(*fsmpb.Record) bool) {
+		for _, t := range tables {
+			for _, row := range v.messagesOf(t) {
+				r := &fsmpb.Record{}
+				r.ProtoReflect().Set(recordFields.ByNumber(t.record), protoreflect.ValueOfMessage(row.ProtoReflect()))
+				if !yield(r) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// messagesOf returns the rows of a table as a snapshot has them.
+func (v *View) messagesOf(t *tableInfo) (list []proto.Message) {
+	if t != tableAudit.tableInfo {
+		return collectRows(rowsFrom(v.txn, table[proto.Message]{t}, nil))
+	}
+	for a := range v.Audit(0) {
+		list = append(list, a)
+	}
+	return list
+}
 
 // restoreBackup stages a backup in parts of this many bytes, and finishes it.
 func (r *replica) restoreBackup(id string, data []byte, part int) Result {

@@ -30,7 +30,7 @@ func (w restoreTxn) keepSomeBlocks(old *entryTxn) {
 // restore. Its pause takes effect then. That also covers exported keys, which
 // [restoreTxn.keepExports] can retire only if the backup has them.
 func (w restoreTxn) keepUseElsewhere(old *entryTxn) {
-	for was := range rowsFrom[*fsmpb.Key](old.txn, tableKeys, nil) {
+	for was := range rowsFrom(old.txn, tableKeys, nil) {
 		k := w.key(was.GetPubkey())
 		usedElsewhere := IsQuarantinedSinceImport(was) && (was.GetReturned() || was.GetProof().GetRanElsewhere())
 		stopped := was.GetProof() != nil && !WaitsForChain(was)
@@ -48,7 +48,7 @@ func (w restoreTxn) keepUseElsewhere(old *entryTxn) {
 // every key that the discarded state (old) lists as exported.
 func (w restoreTxn) keepExports(old *entryTxn) {
 	retired := newRetirement()
-	for was := range rowsFrom[*fsmpb.Key](old.txn, tableKeys, nil) {
+	for was := range rowsFrom(old.txn, tableKeys, nil) {
 		if was.GetRetiredReason() != RetiredExported {
 			continue
 		}
@@ -85,7 +85,7 @@ func (w restoreTxn) confirmWithoutBarrier(c *fsmpb.ConfirmRestore, waitMS uint64
 // unconfirmed. Their proof covers only the pod in the backup. Another pod may have received the
 // keys later, and may have signed until the confirmation.
 func (w restoreTxn) restartWaits(waitMS uint64) {
-	for _, a := range collectRows(rowsFrom[*fsmpb.Allocation](w.txn, tableAllocations, nil)) {
+	for _, a := range collectRows(rowsFrom(w.txn, tableAllocations, nil)) {
 		if a.GetProof() == nil {
 			continue
 		}
@@ -102,7 +102,7 @@ func (w restoreTxn) restartWaits(waitMS uint64) {
 // again. Another pod may have signed with those keys until the confirmation, and only that pod's
 // own slashing protection knows what it signed.
 func (w restoreTxn) withholdRestoredKeystores(waitMS uint64) {
-	for _, a := range collectRows(rowsFrom[*fsmpb.Allocation](w.txn, tableAllocations, nil)) {
+	for _, a := range collectRows(rowsFrom(w.txn, tableAllocations, nil)) {
 		if a.GetRemote() {
 			continue
 		}

@@ -46,9 +46,6 @@ const (
 )
 
 const (
-	tablePools = "pools"
-	tableTerms = "deposit_terms"
-
 	// indexName exists in three tables. It orders pools by name, pods of shared pools by name, and
 	// [fsmpb.DepositTerms] by withdrawal credentials and amount.
 	indexName = "name"
@@ -62,15 +59,6 @@ const (
 	// ordered by pool.
 	indexSharedOrUnplaced = "place"
 )
-
-func poolTable() *memdb.TableSchema {
-	id := func(p *fsmpb.Pool) []byte { return poolKey(p.GetId()) }
-	name := func(p *fsmpb.Pool) []byte { return []byte(p.GetName() + "\x00") }
-	isShort := func(p *fsmpb.Pool) bool { return p.GetCounted() < uint64(p.GetSettings().GetSharedKeys()) }
-	return newTable(tablePools, id,
-		partialIndex(indexName, nil, name),
-		partialIndex(indexShortOfKeys, isShort, id))
-}
 
 // poolKey returns the prefix that the rows of a pool have in an index.
 func poolKey(id uint32) []byte { return []byte{byte(id >> 8), byte(id)} } //nolint:gosec // IDs have 16 bits
@@ -99,15 +87,15 @@ func setPool(k *fsmpb.Key, pool uint32) { k.Origin = pool<<termsBits | k.GetOrig
 // pay to replace a validator that has exited.
 func IsUnplaced(k *fsmpb.Key) bool { return PoolID(k) == unplacedPoolID }
 
-func hasPools(txn *memdb.Txn) bool { return lowestRow[*fsmpb.Pool](txn, tablePools, indexID) != nil }
+func hasPools(txn *memdb.Txn) bool { return lowestRow(txn, tablePools, indexID) != nil }
 
 func poolByID(txn *memdb.Txn, id uint32) *fsmpb.Pool {
-	return rowByID[*fsmpb.Pool](txn, tablePools, poolKey(id))
+	return rowByID(txn, tablePools, poolKey(id))
 }
 
 // poolByName returns the pool with the name even if it is deleted, or nil if it never existed.
 func poolByName(txn *memdb.Txn, name string) *fsmpb.Pool {
-	return firstWithPrefix[*fsmpb.Pool](txn, tablePools, indexName, []byte(name+"\x00"))
+	return firstWithPrefix(txn, tablePools, indexName, []byte(name+"\x00"))
 }
 
 // Pool returns a named pool, or nil if there is none.
@@ -121,7 +109,7 @@ func (v *View) Pool(name string) *fsmpb.Pool {
 // Pools iterates over the named pools by name.
 func (v *View) Pools() iter.Seq[*fsmpb.Pool] {
 	return func(yield func(*fsmpb.Pool) bool) {
-		for p := range rows[*fsmpb.Pool](v.txn, tablePools, indexName) {
+		for p := range rows(v.txn, tablePools, indexName) {
 			if !p.GetDeleted() && !yield(p) {
 				return
 			}
@@ -131,7 +119,7 @@ func (v *View) Pools() iter.Seq[*fsmpb.Pool] {
 
 // AllPools is [View.Pools] with the deleted pools.
 func (v *View) AllPools() iter.Seq[*fsmpb.Pool] {
-	return rows[*fsmpb.Pool](v.txn, tablePools, indexName)
+	return rows(v.txn, tablePools, indexName)
 }
 
 // PoolByID returns the pool with the ID. It returns nil for the IDs of [DefaultPool] and [NoPool].
@@ -156,7 +144,7 @@ func (v *View) PoolOf(k *fsmpb.Key) string { return v.PoolName(PoolID(k)) }
 // UnplacedKeys iterates over the keys that are waiting for an admin to choose their pool (see
 // [IsUnplaced]).
 func (v *View) UnplacedKeys() iter.Seq[*fsmpb.Key] {
-	return rows[*fsmpb.Key](v.txn, tableKeys, indexSharedOrUnplaced, poolKey(unplacedPoolID)...)
+	return rows(v.txn, tableKeys, indexSharedOrUnplaced, poolKey(unplacedPoolID)...)
 }
 
 // requirePool returns the pool that a command names, or refuses an unknown name. It returns nil for
@@ -189,7 +177,7 @@ func remainingDeposits(txn *memdb.Txn, pool uint32) int {
 	if pool == 0 {
 		return math.MaxInt
 	}
-	if firstWithPrefix[*fsmpb.Key](txn, tableKeys, indexSharedOrUnplaced, poolKey(unplacedPoolID)) != nil {
+	if firstWithPrefix(txn, tableKeys, indexSharedOrUnplaced, poolKey(unplacedPoolID)) != nil {
 		return -math.MaxInt
 	}
 	return allowedDeposits(poolByID(txn, pool))

@@ -38,7 +38,7 @@ func (c *invariantChecker) checkPools() {
 		c.checkOffered(k)
 		c.checkShared(k, p)
 	}
-	for p := range rowsFrom[*fsmpb.Pool](txn, tablePools, nil) {
+	for p := range rowsFrom(txn, tablePools, nil) {
 		if have[p.GetId()] > p.GetCounted() {
 			c.failf("pool %s has %d keys, and counts %d", p.GetName(), have[p.GetId()], p.GetCounted())
 		}

@@ -8,8 +8,6 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-const tableLastMoves = "last_moves"
-
 // moveKeys moves keys to another pool. If one key is refused, none is moved.
 func (w poolTxn) moveKeys(c *fsmpb.MoveKeys) Result {
 	keys, pool, refusal := w.checkMoves(c)
@@ -186,7 +184,7 @@ func (w poolTxn) poolsThatCount(k *fsmpb.Key) []uint32 {
 }
 
 func (w poolTxn) lastMove(k *fsmpb.Key) *fsmpb.LastMove {
-	return rowByID[*fsmpb.LastMove](w.txn, tableLastMoves, k.GetPubkey())
+	return rowByID(w.txn, tableLastMoves, k.GetPubkey())
 }
 
 // checkNewPool refuses a move from a pool that bans keystores to one that allows them. It also

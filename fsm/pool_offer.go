@@ -27,7 +27,6 @@ const (
 const OffersUnknown Code = "offers-unknown"
 
 const (
-	tableOffers = "offers"
 	// indexOffered has the keys that are waiting for another party's first deposit, ordered by pool
 	// and seed index.
 	indexOffered = "offered"
@@ -55,14 +54,14 @@ func wasFrontRun(k *fsmpb.Key) bool {
 // AwaitedKeys iterates over the keys whose deposit data has left the cluster, and for which no
 // deposit was found.
 func (v *View) AwaitedKeys() iter.Seq[*fsmpb.Key] {
-	return rows[*fsmpb.Key](v.txn, tableKeys, indexOffered)
+	return rows(v.txn, tableKeys, indexOffered)
 }
 
 // OfferedKeys iterates over a pool's keys that are waiting for another party's deposit. The keys
 // are ordered by seed index, starting at from.
 func (v *View) OfferedKeys(pool uint32, from uint64) iter.Seq[*fsmpb.Key] {
 	return func(yield func(*fsmpb.Key) bool) {
-		must(v.txn.Ascend(tableKeys, indexOffered, inPoolOrder(pool, from), func(row any) bool {
+		must(v.txn.Ascend(tableKeys.name, indexOffered, inPoolOrder(pool, from), func(row any) bool {
 			k := rowOf[*fsmpb.Key](row, nil)
 			return PoolID(k) == pool && (k.GetState() != fsmpb.KeyState_KEY_STATE_OFFERED || yield(k))
 		}))
@@ -84,7 +83,7 @@ func hasPoolCredentials(credentials []byte, pool *fsmpb.Pool) bool {
 // have no known deposit. It reads all keys.
 func (v *View) UnpaidOffers(pool uint32) int {
 	n := 0
-	for o := range rows[*fsmpb.Offer](v.txn, tableOffers, indexID, poolKey(pool)...) {
+	for o := range rows(v.txn, tableOffers, indexID, poolKey(pool)...) {
 		n += int(o.GetCount())
 	}
 	for k := range v.Keys(nil) {
@@ -98,13 +97,13 @@ func (v *View) UnpaidOffers(pool uint32) int {
 // HasOffer reports whether the pool has an offer with this ID. An offer is a batch of keys whose
 // deposits another party pays.
 func (v *View) HasOffer(pool uint32, id string) bool {
-	return rowByID[*fsmpb.Offer](v.txn, tableOffers, offerKey(pool, id)) != nil
+	return rowByID(v.txn, tableOffers, offerKey(pool, id)) != nil
 }
 
 // OfferStart returns the first seed index of a batch of keys that another party pays for. For a
 // batch that does not exist yet, it returns the next unused index.
 func (v *View) OfferStart(pool uint32, id string) uint64 {
-	return cmp.Or(rowByID[*fsmpb.Offer](v.txn, tableOffers, offerKey(pool, id)).GetFirstIndex(), nextOffer(v.Meta()))
+	return cmp.Or(rowByID(v.txn, tableOffers, offerKey(pool, id)).GetFirstIndex(), nextOffer(v.Meta()))
 }
 
 func nextOffer(m *fsmpb.Meta) uint64 { return FirstOfferedIndex + m.GetOffers().GetUsed() }
@@ -133,7 +132,7 @@ func (w poolTxn) offerKeys(c *fsmpb.OfferKeys) Result {
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	o := rowByID[*fsmpb.Offer](w.txn, tableOffers, offerKey(pool.GetId(), c.GetId()))
+	o := rowByID(w.txn, tableOffers, offerKey(pool.GetId(), c.GetId()))
 	if refusal := w.checkOffer(c, pool, o); refusal != nil {
 		return Result{Refusal: refusal}
 	}

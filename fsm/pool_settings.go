@@ -78,7 +78,7 @@ func biddingDetail(b *fsmpb.Bidding) string {
 
 func (w poolTxn) storePool(name string, s *fsmpb.PoolSettings) *Refusal {
 	old := poolByName(w.txn, name)
-	n, err := w.txn.Len(tablePools, indexID)
+	n, err := w.txn.Len(tablePools.name, indexID)
 	must(err)
 	if old == nil && n >= MaxPools {
 		return refuseTooManyPools(MaxPools)
@@ -126,12 +126,12 @@ func (w poolTxn) deletePool(c *fsmpb.DeletePool) Result {
 	}
 	keys := 0
 	pods := countWithPrefix(w.txn, tablePoolPods, indexOfPool, poolKey(p.GetId()))
-	for k := range rowsFrom[*fsmpb.Key](w.txn, tableKeys, nil) {
+	for k := range rowsFrom(w.txn, tableKeys, nil) {
 		if PoolID(k) == p.GetId() && k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED {
 			keys++
 		}
 	}
-	for r := range rowsFrom[*fsmpb.Request](w.txn, tableRequests, nil) {
+	for r := range rowsFrom(w.txn, tableRequests, nil) {
 		if r.GetPool() == p.GetId() {
 			pods++
 		}

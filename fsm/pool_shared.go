@@ -21,23 +21,11 @@ const MaxPoolPods = 1000
 // different message for the same duty.
 const LostRace = Code(signerreason.LostRace)
 
-const tablePoolPods = "pool_pods"
-
-func poolPodTable() *memdb.TableSchema {
-	return newTable(tablePoolPods, func(m *fsmpb.PoolPod) []byte { return poolPodKey(m.GetPod()) },
-		partialIndex(indexName, nil, func(m *fsmpb.PoolPod) []byte {
-			return []byte(m.GetPod().FullName() + "\x00" + m.GetPod().GetUid() + "\x00")
-		}),
-		partialIndex(indexOfPool, nil, func(m *fsmpb.PoolPod) []byte {
-			return append(poolKey(m.GetPool()), poolPodKey(m.GetPod())...)
-		}))
-}
-
 func poolPodKey(p *fsmpb.Pod) []byte { return append(uidKey(p), 0) }
 
 // PoolPod returns the pod's record in its shared pool, or nil if the pod has joined none.
 func (v *View) PoolPod(p *fsmpb.Pod) *fsmpb.PoolPod {
-	return rowByID[*fsmpb.PoolPod](v.txn, tablePoolPods, poolPodKey(p))
+	return rowByID(v.txn, tablePoolPods, poolPodKey(p))
 }
 
 // PoolsOfPod returns the names of the pools that pods with this name use. A pod uses a pool if it
@@ -58,28 +46,28 @@ func (v *View) PoolsOfPod(namespace, name string) (pools []string) {
 // PoolPodsNamed iterates over the pods with this name in all shared pools. A pod cannot join while
 // another pod with its name is in a pool.
 func (v *View) PoolPodsNamed(namespace, name string) iter.Seq[*fsmpb.PoolPod] {
-	return rows[*fsmpb.PoolPod](v.txn, tablePoolPods, indexName, []byte(namespace+"/"+name+"\x00")...)
+	return rows(v.txn, tablePoolPods, indexName, []byte(namespace+"/"+name+"\x00")...)
 }
 
 // PoolPods iterates over the pods of a pool by UID.
 func (v *View) PoolPods(pool uint32) iter.Seq[*fsmpb.PoolPod] {
-	return rows[*fsmpb.PoolPod](v.txn, tablePoolPods, indexOfPool, poolKey(pool)...)
+	return rows(v.txn, tablePoolPods, indexOfPool, poolKey(pool)...)
 }
 
 // AllPoolPods iterates over the pods of all pools by namespace and name.
 func (v *View) AllPoolPods() iter.Seq[*fsmpb.PoolPod] {
-	return rows[*fsmpb.PoolPod](v.txn, tablePoolPods, indexName)
+	return rows(v.txn, tablePoolPods, indexName)
 }
 
 // SharedKeys iterates over the public keys that the pods of a shared pool divide among themselves.
 func (v *View) SharedKeys(pool uint32) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
-		for k := range rows[*fsmpb.Key](v.txn, tableKeys, indexSharedOrUnplaced, poolKey(pool)...) {
+		for k := range rows(v.txn, tableKeys, indexSharedOrUnplaced, poolKey(pool)...) {
 			if !yield(k.GetPubkey()) {
 				return
 			}
 		}
-		for a := range rows[*fsmpb.Allocation](v.txn, tableAllocations, indexOfPool, poolKey(pool)...) {
+		for a := range rows(v.txn, tableAllocations, indexOfPool, poolKey(pool)...) {
 			for _, pubkey := range a.GetKeys() {
 				if a.GetRemote() && a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD && !yield(pubkey) {
 					return
@@ -104,7 +92,7 @@ func (w poolTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	old := rowByID[*fsmpb.PoolPod](w.txn, tablePoolPods, poolPodKey(requested.GetPod()))
+	old := rowByID(w.txn, tablePoolPods, poolPodKey(requested.GetPod()))
 	p := requested.GetPod()
 	switch {
 	case old != nil && old.GetPool() != pool.GetId():
@@ -215,7 +203,7 @@ func (w poolTxn) updateSharedKeys(pool uint32) {
 		from = indexSharedOrUnplaced
 		state = fsmpb.KeyState_KEY_STATE_FREE
 	}
-	for _, k := range collectRows(rows[*fsmpb.Key](w.txn, tableKeys, from, poolKey(pool)...)) {
+	for _, k := range collectRows(rows(w.txn, tableKeys, from, poolKey(pool)...)) {
 		w.signing().beginCustody(k, true)
 		k = copyKey(k)
 		k.State = state
@@ -243,7 +231,7 @@ func (w poolTxn) planShared(pool uint32) {
 		w.keys().dropPlannedDeposit(planned[len(planned)-1])
 	}
 	for shortfall() > 0 && remainingDeposits(w.txn, pool) > 0 {
-		k := lowestRow[*fsmpb.Key](w.txn, tableKeys, indexGenerated)
+		k := lowestRow(w.txn, tableKeys, indexGenerated)
 		if k == nil {
 			return
 		}
@@ -259,7 +247,7 @@ func sharedKeyShortfall(p *fsmpb.Pool) int {
 // key need not be assigned to this particular pod, because the key's signing history prevents
 // conflicts between pods.
 func signsInPool(txn *memdb.Txn, p *fsmpb.Pod, k *fsmpb.Key) bool {
-	if PoolID(k) == 0 || rowByID[*fsmpb.PoolPod](txn, tablePoolPods, poolPodKey(p)).GetPool() != PoolID(k) {
+	if PoolID(k) == 0 || rowByID(txn, tablePoolPods, poolPodKey(p)).GetPool() != PoolID(k) {
 		return false
 	}
 	switch h := k.GetHolder(); k.GetState() {
@@ -268,9 +256,9 @@ func signsInPool(txn *memdb.Txn, p *fsmpb.Pod, k *fsmpb.Key) bool {
 	case fsmpb.KeyState_KEY_STATE_FREE:
 		// The pool is no longer shared, but its pods keep signing with the keys that have a signing
 		// history.
-		return rowByID[*fsmpb.SigningHistory](txn, tableSigningHistory, k.GetPubkey()) != nil
+		return rowByID(txn, tableSigningHistory, k.GetPubkey()) != nil
 	case fsmpb.KeyState_KEY_STATE_HELD:
-		return rowByID[*fsmpb.Allocation](txn, tableAllocations, podKey(h.GetNamespace(), h.GetName())).GetRemote()
+		return rowByID(txn, tableAllocations, podKey(h.GetNamespace(), h.GetName())).GetRemote()
 	default:
 		return false
 	}
@@ -283,12 +271,12 @@ func explainRace(txn *memdb.Txn, h *fsmpb.SigningHistory, r *fsmpb.SigningReques
 	if refusal == nil || refusal.Code != Slashable {
 		return refusal
 	}
-	pool := PoolID(rowByID[*fsmpb.Key](txn, tableKeys, h.GetPubkey()))
+	pool := PoolID(rowByID(txn, tableKeys, h.GetPubkey()))
 	a := r.GetAttestation()
 	sameSlot := a == nil && r.GetBlock().GetSlot() == h.GetBlock().GetSlot()
 	sameTarget := a != nil && a.GetTarget() == h.GetAttestation().GetTarget() && a.GetSource() <= a.GetTarget()
 	sameDuty := sameSlot || sameTarget
-	if sameDuty && pool != 0 && firstWithPrefix[*fsmpb.PoolPod](txn, tablePoolPods, indexOfPool, poolKey(pool)) != nil {
+	if sameDuty && pool != 0 && firstWithPrefix(txn, tablePoolPods, indexOfPool, poolKey(pool)) != nil {
 		return refuseLostRace(h.GetPubkey())
 	}
 	return refusal

@@ -9,11 +9,6 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-func termsTable() *memdb.TableSchema {
-	return newTable(tableTerms, func(t *fsmpb.DepositTerms) []byte { return poolKey(t.GetId()) },
-		partialIndex(indexName, nil, termsKey))
-}
-
 func termsKey(t *fsmpb.DepositTerms) []byte {
 	return fmt.Appendf(nil, "%x %d %t ", t.GetCredentials(), t.GetAmountGwei(), t.GetExternal())
 }
@@ -23,7 +18,7 @@ func termsKey(t *fsmpb.DepositTerms) []byte {
 func (v *View) TermsOf(k *fsmpb.Key) *fsmpb.DepositTerms { return termsOf(v.txn, k.GetOrigin()) }
 
 func termsOf(txn *memdb.Txn, origin uint32) *fsmpb.DepositTerms {
-	return rowByID[*fsmpb.DepositTerms](txn, tableTerms, poolKey(origin&maxTerms))
+	return rowByID(txn, tableTerms, poolKey(origin&maxTerms))
 }
 
 // CredentialsOf returns the withdrawal credentials of a pool's new keys.
@@ -40,7 +35,7 @@ func CredentialsOf(s *fsmpb.PoolSettings) []byte {
 // transactions were lost: a signed deposit may be public, and anyone can pay it
 // (deposit_canceled.go).
 func (w poolTxn) correctUnsignedDeposits(p *fsmpb.Pool) {
-	for _, d := range collectRows(rows[*fsmpb.Deposit](w.txn, tableDeposits, indexUnpaid, poolKey(p.GetId())...)) {
+	for _, d := range collectRows(rows(w.txn, tableDeposits, indexUnpaid, poolKey(p.GetId())...)) {
 		if k := w.key(d.GetPubkey()); k.GetOrigin() != originIn(p) {
 			k = copyKey(k)
 			k.Origin = originIn(p)
@@ -70,13 +65,13 @@ func (v *View) KeysWithFixedTerms(pool uint32) iter.Seq[*fsmpb.Key] {
 // write nothing, so call termsID after all other checks.
 func (w poolTxn) termsID(credentials []byte, amountGwei uint64, external bool) (uint32, *Refusal) {
 	t := &fsmpb.DepositTerms{Credentials: credentials, AmountGwei: amountGwei, External: external}
-	if known := firstWithPrefix[*fsmpb.DepositTerms](w.txn, tableTerms, indexName, termsKey(t)); known != nil {
+	if known := firstWithPrefix(w.txn, tableTerms, indexName, termsKey(t)); known != nil {
 		return known.GetId(), nil
 	}
 	if refusal := w.checkTermsLimit(1); refusal != nil {
 		return 0, refusal
 	}
-	n, err := w.txn.Len(tableTerms, indexID)
+	n, err := w.txn.Len(tableTerms.name, indexID)
 	must(err)
 	t.Id = uint32(n) + 1 //nolint:gosec // at most maxTerms
 	mustInsert(w.txn, tableTerms, t)
@@ -96,7 +91,7 @@ func (w poolTxn) termsOfPool(id uint32, credentials []byte, amountGwei uint64) (
 	pool := poolByID(w.txn, id)
 	key := termsKey(&fsmpb.DepositTerms{Credentials: credentials, AmountGwei: amountGwei, External: true})
 	limited := w.follows(termsOfPoolsAreLimited) && pool != nil
-	counts := limited && firstWithPrefix[*fsmpb.DepositTerms](w.txn, tableTerms, indexName, key) == nil
+	counts := limited && firstWithPrefix(w.txn, tableTerms, indexName, key) == nil
 	if counts && pool.GetAddedTerms() >= maxTermsOfPool {
 		return 0, refuseTooManyPoolTerms(pool.GetName(), maxTermsOfPool)
 	}
@@ -110,7 +105,7 @@ func (w poolTxn) termsOfPool(id uint32, credentials []byte, amountGwei uint64) (
 }
 
 func (w poolTxn) checkTermsLimit(more int) *Refusal {
-	n, err := w.txn.Len(tableTerms, indexID)
+	n, err := w.txn.Len(tableTerms.name, indexID)
 	must(err)
 	if n+more > maxTerms {
 		return refuseTooManyTerms(maxTerms)

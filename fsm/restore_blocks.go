@@ -186,7 +186,7 @@ func (w restoreTxn) blockAdopted(k *fsmpb.Key) {
 
 // keepRemotePods keeps refusing keystores to the pods that used the remote signer after the backup.
 func (w restoreTxn) keepRemotePods(old *entryTxn) {
-	for r := range rows[*fsmpb.RemotePod](old.txn, tableRemotePods, indexOrder) {
+	for r := range rows(old.txn, tableRemotePods, indexOrder) {
 		if a := w.allocation(r.GetPod()); a.GetRemote() || a.GetPod().GetUid() != r.GetPod().GetUid() {
 			w.signing().rememberRemote(&fsmpb.Allocation{Pod: r.GetPod(), Remote: true})
 		}
@@ -216,10 +216,6 @@ func (v *View) DiscardedImports(backup *View) iter.Seq[[]byte] {
 // The answer to the restore lists all of them.
 const maxDiscardedImports = 1000
 
-// tableUndoneImports has a row for each key that [restoreTxn.noteDiscardedImports] has noted. One
-// record of a snapshot could not hold all of them.
-const tableUndoneImports = "undone_imports"
-
 // noteDiscardedImports notes the keys of [View.DiscardedImports], and lists the first of them in
 // the record of the restore. It adds the keys that an earlier restore discarded and that are still
 // missing.
@@ -236,7 +232,7 @@ func (w restoreTxn) noteDiscardedImports(backup *View, old *entryTxn) {
 	if !w.follows(restoresNoteAllSecrets) {
 		return
 	}
-	for _, row := range collectRows(rowsFrom[*fsmpb.UndoneImport](w.txn, tableUndoneImports, nil)) {
+	for _, row := range collectRows(rowsFrom(w.txn, tableUndoneImports, nil)) {
 		mustDelete(w.txn, tableUndoneImports, row)
 	}
 	for _, pubkey := range discarded {
@@ -247,7 +243,7 @@ func (w restoreTxn) noteDiscardedImports(backup *View, old *entryTxn) {
 // notedImports returns the keys whose import the last restore has undone. After a restore before
 // [restoresNoteAllSecrets], only the first of them are known.
 func (w restoreTxn) notedImports() (pubkeys [][]byte) {
-	for row := range rowsFrom[*fsmpb.UndoneImport](w.txn, tableUndoneImports, nil) {
+	for row := range rowsFrom(w.txn, tableUndoneImports, nil) {
 		pubkeys = append(pubkeys, row.GetPubkey())
 	}
 	if len(pubkeys) == 0 {

@@ -57,11 +57,11 @@ func missingForConfirmation(txn *memdb.Txn, meta *fsmpb.Meta, noDeposits bool) [
 		return nil
 	}
 	search := meta.GetSeedSearch()
-	seed := rowByID[*fsmpb.Secret](txn, tableSecrets, []byte(SecretSeed))
+	seed := rowByID(txn, tableSecrets, []byte(SecretSeed))
 	if seed != nil && !search.GetDone() && (meta.GetRestore().GetDeposited() || !noDeposits) {
 		list = append(list, Missing{Code: MissingSeedSearch, NextIndex: search.GetNextIndex()})
 	}
-	for a := range rowsFrom[*fsmpb.Account](txn, tableAccounts, nil) {
+	for a := range rowsFrom(txn, tableAccounts, nil) {
 		onOtherChain := search.GetDone() && search.GetChainId() != a.GetChainId()
 		if a.GetUnsettled() && !onOtherChain {
 			list = append(list, Missing{Code: MissingAccount, Account: a})
@@ -135,7 +135,7 @@ func (w restoreTxn) endRestoreQuarantine(c *fsmpb.ConfirmRestore, store func(*fs
 		Kind: fsmpb.Proof_KIND_OPERATOR, By: truncate(c.GetProof().GetBy()), Detail: truncate(c.GetProof().GetDetail()),
 		WallMs: w.cmd.GetWallMs(),
 	}
-	for _, k := range collectRows(rows[*fsmpb.Key](w.txn, tableKeys, indexRestored)) {
+	for _, k := range collectRows(rows(w.txn, tableKeys, indexRestored)) {
 		if k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING {
 			k = copyKey(k)
 			k.Proof = proof
@@ -151,7 +151,7 @@ func (w restoreTxn) endRestoreQuarantine(c *fsmpb.ConfirmRestore, store func(*fs
 // confirmToken reactivates a token that a restore suspended. The result is the resulting
 // [*fsmpb.Token].
 func (w restoreTxn) confirmToken(c *fsmpb.ConfirmToken) Result {
-	t := rowByID[*fsmpb.Token](w.txn, tableTokens, []byte(c.GetId()))
+	t := rowByID(w.txn, tableTokens, []byte(c.GetId()))
 	switch {
 	case t == nil:
 		return Result{Refusal: refuseTokenUnknown(truncate(c.GetId()))}

@@ -248,10 +248,10 @@ func (w restoreTxn) skipUsedNumbers(old *entryTxn) *Refusal {
 // replaced (old): the members, the feature level, and the running hash with which members check
 // that their states agree.
 func (w restoreTxn) keepMembership(old *entryTxn) {
-	for _, m := range collectRows(rowsFrom[*fsmpb.Member](w.txn, tableMembers, nil)) {
+	for _, m := range collectRows(rowsFrom(w.txn, tableMembers, nil)) {
 		mustDelete(w.txn, tableMembers, m)
 	}
-	for m := range rowsFrom[*fsmpb.Member](old.txn, tableMembers, nil) {
+	for m := range rowsFrom(old.txn, tableMembers, nil) {
 		mustInsert(w.txn, tableMembers, m)
 	}
 	w.meta.FeatureLevel = old.meta.GetFeatureLevel()

@@ -39,7 +39,7 @@ func (w restoreTxn) carryKeystores(backup *View, old *entryTxn) {
 // recordCarriedPods writes an audit record for each pause that lists pods and came from the
 // discarded state, because that state's audit records are lost.
 func (w restoreTxn) recordCarriedPods(backup *View) {
-	for _, p := range collectRows(rows[*fsmpb.Pause](w.txn, tablePauses, indexFormerHolder)) {
+	for _, p := range collectRows(rows(w.txn, tablePauses, indexFormerHolder)) {
 		if p.GetReason() != backup.Pause(p.GetTarget()).GetReason() {
 			w.recordPause(auditaction.SigningPause, p.GetTarget(), p.GetReason())
 		}

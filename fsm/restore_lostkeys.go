@@ -2,8 +2,6 @@ package fsm
 
 import (
 	"slices"
-
-	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
 // keepLostKeys makes sure that a restore buys no key that a pod has lost in either state. Either
@@ -12,7 +10,7 @@ import (
 // A key that the restore has given back to its pod is not counted. If it has exited, the chain
 // reports that again, and the pod then loses it again.
 func (w restoreTxn) keepLostKeys(old *entryTxn) {
-	for was := range rowsFrom[*fsmpb.LostKeys](old.txn, tableLostKeys, nil) {
+	for was := range rowsFrom(old.txn, tableLostKeys, nil) {
 		pool, exists := w.samePool(old, was.GetPool())
 		stillLost := slices.DeleteFunc(slices.Clone(was.GetPubkeys()), func(pubkey []byte) bool {
 			k := w.key(pubkey)

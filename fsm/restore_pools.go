@@ -21,7 +21,7 @@ import (
 // deposit data that the restored state does not know. So keepPools blocks new deposit data for them
 // until an operator has registered all earlier data.
 func (w restoreTxn) keepPools(old *entryTxn, sameCluster bool) {
-	for _, m := range collectRows(rowsFrom[*fsmpb.PoolPod](w.txn, tablePoolPods, nil)) {
+	for _, m := range collectRows(rowsFrom(w.txn, tablePoolPods, nil)) {
 		mustDelete(w.txn, tablePoolPods, m)
 	}
 	if !w.follows(poolsExist) {
@@ -34,7 +34,7 @@ func (w restoreTxn) keepPools(old *entryTxn, sameCluster bool) {
 		return
 	}
 	var deleted []string
-	for p := range rowsFrom[*fsmpb.Pool](old.txn, tablePools, nil) {
+	for p := range rowsFrom(old.txn, tablePools, nil) {
 		kept := poolByName(w.txn, p.GetName())
 		recreated := w.follows(restoresKeepSafeguards) && kept.GetDeleted() && !p.GetDeleted()
 		if kept != nil && !recreated {
@@ -52,7 +52,7 @@ func (w restoreTxn) keepPools(old *entryTxn, sameCluster bool) {
 	}
 	if sameSeed {
 		w.meta.Offers.Used = max(w.meta.GetOffers().GetUsed(), old.meta.GetOffers().GetUsed())
-		for k := range rowsFrom[*fsmpb.Key](old.txn, tableKeys, nil) {
+		for k := range rowsFrom(old.txn, tableKeys, nil) {
 			if IsOfferedIndex(k) {
 				w.keepOffered(old, k)
 			}
@@ -98,7 +98,7 @@ func (w restoreTxn) samePool(old *entryTxn, id uint32) (_ uint32, exists bool) {
 // setting, which bans giving out the pool's keys as keystores. It copies the ban from the state
 // that is being replaced (old). It also keeps the record of who last lifted a ban.
 func (w restoreTxn) keepKeystoreBans(old *entryTxn) {
-	for was := range rowsFrom[*fsmpb.Pool](old.txn, tablePools, nil) {
+	for was := range rowsFrom(old.txn, tablePools, nil) {
 		kept := poolByName(w.txn, was.GetName())
 		if kept == nil {
 			continue
@@ -121,7 +121,7 @@ func (w restoreTxn) keepKeystoreBans(old *entryTxn) {
 // move.
 func (w restoreTxn) keepMoves(old *entryTxn, noRestoreSince bool) {
 	moved := make(map[uint32][]*fsmpb.Key)
-	for was := range rowsFrom[*fsmpb.Key](old.txn, tableKeys, nil) {
+	for was := range rowsFrom(old.txn, tableKeys, nil) {
 		k := w.key(was.GetPubkey())
 		pool, exists := w.samePool(old, PoolID(was))
 		if k == nil || !exists || IsUnplaced(was) {

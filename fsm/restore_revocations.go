@@ -164,7 +164,7 @@ func keepCommon(list, other protoreflect.List) {
 // remote signer in a namespace that the pool no longer allows. A pod that none of the states had
 // released keeps its keys, just as it kept them when its namespace was removed from the pool.
 func (w restoreTxn) takeKeysFromBarredPods(p *fsmpb.Pool, states []*View) {
-	allocations := rows[*fsmpb.Allocation](w.txn, tableAllocations, indexOfPool, poolKey(p.GetId())...)
+	allocations := rows(w.txn, tableAllocations, indexOfPool, poolKey(p.GetId())...)
 	for _, a := range collectRows(allocations) {
 		pod := a.GetPod()
 		released := slices.ContainsFunc(states, func(v *View) bool {

@@ -11,7 +11,7 @@ const CodeRestored = "restored"
 
 // rewind makes the restored state (w) safe to use in place of the discarded state (old). What
 // happened after the backup is unknown, so everything that may have been reassigned since then is
-// blocked until the restore is confirmed. [restoreRules] lists what happens to each table.
+// blocked until the restore is confirmed. Each table declares its [restoreRule].
 func (w restoreTxn) rewind(c *fsmpb.FinishRestore, backup *View, old *entryTxn) *Refusal {
 	sameCluster := w.meta.GetClusterId() == old.meta.GetClusterId()
 	noRestoreSince := w.meta.GetRestore().GetId() == old.meta.GetRestore().GetId()
@@ -24,21 +24,21 @@ func (w restoreTxn) rewind(c *fsmpb.FinishRestore, backup *View, old *entryTxn) 
 	w.meta.GraveChanges = old.meta.GetGraveChanges()
 	w.countGraveChange(graveRestore)
 	w.dropStaged()
-	for _, r := range collectRows(rowsFrom[*fsmpb.Request](w.txn, tableRequests, nil)) {
+	for _, r := range collectRows(rowsFrom(w.txn, tableRequests, nil)) {
 		mustDelete(w.txn, tableRequests, r)
 	}
-	for _, k := range collectRows(rowsFrom[*fsmpb.Key](w.txn, tableKeys, nil)) {
+	for _, k := range collectRows(rowsFrom(w.txn, tableKeys, nil)) {
 		w.rewindKey(k)
 	}
-	for _, a := range collectRows(rowsFrom[*fsmpb.Allocation](w.txn, tableAllocations, nil)) {
+	for _, a := range collectRows(rowsFrom(w.txn, tableAllocations, nil)) {
 		w.rewindAllocation(a)
 	}
-	for _, a := range collectRows(rowsFrom[*fsmpb.Account](w.txn, tableAccounts, nil)) {
+	for _, a := range collectRows(rowsFrom(w.txn, tableAccounts, nil)) {
 		a = proto.CloneOf(a)
 		a.Unsettled = true
 		mustInsert(w.txn, tableAccounts, a)
 	}
-	for _, t := range collectRows(rowsFrom[*fsmpb.Token](w.txn, tableTokens, nil)) {
+	for _, t := range collectRows(rowsFrom(w.txn, tableTokens, nil)) {
 		t = proto.CloneOf(t)
 		t.Suspended = true
 		mustInsert(w.txn, tableTokens, t)

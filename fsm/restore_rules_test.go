@@ -13,21 +13,19 @@ import (
 
 func TestRestoreHasARuleForEveryTableAndField(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, slices.Sorted(maps.Keys(schema().Tables)), slices.Sorted(maps.Keys(restoreRules)))
-	r := newReplica(t)
-	r.addFreeKeys(1)
-	r.putPool("a")
-	for table, rule := range restoreRules {
+	for _, declared := range tables {
+		rule := declared.restore
+		require.NotZero(t, rule.rows, "table %s has no rule for restores", declared.name)
 		if rule.fields == nil {
 			continue
 		}
 		var names []string
-		fields := lowestRow[proto.Message](r.View().txn, table, indexID).ProtoReflect().Descriptor().Fields()
+		fields := declared.message.Descriptor().Fields()
 		for i := range fields.Len() {
 			names = append(names, string(fields.Get(i).Name()))
 		}
-		declared := strings.Fields(strings.Join(slices.Collect(maps.Values(rule.fields)), " "))
-		require.ElementsMatch(t, names, declared, "the fields of table %s in restore_rules.go", table)
+		listed := strings.Fields(strings.Join(slices.Collect(maps.Values(rule.fields)), " "))
+		require.ElementsMatch(t, names, listed, "the fields of table %s in tables.go", declared.name)
 	}
 }
 
@@ -35,20 +33,21 @@ func TestRestoreHasARuleForEveryTableAndField(t *testing.T) {
 // the discarded state, or drops it.
 func requireRestoreRules(t require.TestingT, backup, discarded, restored *View) {
 	sources := map[restorePolicy]*View{fromBackup: backup, fromDiscarded: discarded, dropped: New().View()}
-	for name, table := range schema().Tables {
-		rule := restoreRules[name]
-		rowsOf := func(v *View) []proto.Message { return collectRows(rowsFrom[proto.Message](v.txn, name, nil)) }
+	for _, declared := range tables {
+		rule := declared.restore
+		untyped := table[proto.Message]{declared}
+		rowsOf := func(v *View) []proto.Message { return v.messagesOf(declared) }
 		if source := sources[rule.rows]; source != nil {
-			require.True(t, slices.EqualFunc(rowsOf(source), rowsOf(restored), proto.Equal), "table %s", name)
+			require.True(t, slices.EqualFunc(rowsOf(source), rowsOf(restored), proto.Equal), "table %s", declared.name)
 		}
 		if rule.fields == nil {
 			continue
 		}
 		for _, row := range rowsOf(restored) {
-			_, id, err := table.Indexes[indexID].Indexer.FromObject(row)
+			_, id, err := declared.schema.Indexes[indexID].Indexer.FromObject(row)
 			require.NoError(t, err)
-			requireFields(t, row, rowByID[proto.Message](backup.txn, name, id), rule.fields[fromBackup])
-			requireFields(t, row, rowByID[proto.Message](discarded.txn, name, id), rule.fields[fromDiscarded])
+			requireFields(t, row, rowByID(backup.txn, untyped, id), rule.fields[fromBackup])
+			requireFields(t, row, rowByID(discarded.txn, untyped, id), rule.fields[fromDiscarded])
 			requireFields(t, row, row.ProtoReflect().New().Interface(), rule.fields[dropped])
 		}
 	}

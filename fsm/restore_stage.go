@@ -20,9 +20,6 @@ const (
 	MaxStageParts = 1 << 16
 )
 
-// tableStaging has the uploaded parts of a backup, by sequence.
-const tableStaging = "staging"
-
 // stageRestore stores the next part of a backup. Storing part 0 discards any earlier upload.
 // Repeating the newest part changes nothing.
 func (w restoreTxn) stageRestore(c *fsmpb.StageRestore) Result {
@@ -70,20 +67,20 @@ func (w restoreTxn) abandonRestore(c *fsmpb.AbandonRestore) Result {
 }
 
 func (w restoreTxn) dropStaged() {
-	for _, row := range collectRows(rowsFrom[*fsmpb.Staged](w.txn, tableStaging, nil)) {
+	for _, row := range collectRows(rowsFrom(w.txn, tableStaging, nil)) {
 		mustDelete(w.txn, tableStaging, row)
 	}
 	w.meta.Staging = nil
 }
 
 func (w restoreTxn) stagedPart(sequence uint32) *fsmpb.Staged {
-	return rowByID[*fsmpb.Staged](w.txn, tableStaging, orderKey(uint64(sequence)))
+	return rowByID(w.txn, tableStaging, orderKey(uint64(sequence)))
 }
 
 // Staged returns a reader for the uploaded backup.
 func (v *View) Staged() io.Reader {
 	var parts []io.Reader
-	for row := range rowsFrom[*fsmpb.Staged](v.txn, tableStaging, nil) {
+	for row := range rowsFrom(v.txn, tableStaging, nil) {
 		parts = append(parts, bytes.NewReader(row.GetData()))
 	}
 	return io.MultiReader(parts...)
@@ -94,7 +91,7 @@ func (c *invariantChecker) checkStaging() {
 	s := c.meta.GetStaging()
 	n := uint64(0)
 	parts := uint32(0)
-	for row := range rowsFrom[*fsmpb.Staged](c.view.txn, tableStaging, nil) {
+	for row := range rowsFrom(c.view.txn, tableStaging, nil) {
 		if row.GetSequence() != parts {
 			c.failf("part %d of what is staged stands in the place of %d", row.GetSequence(), parts)
 		}

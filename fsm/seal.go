@@ -109,8 +109,8 @@ func versionUse(s *fsmpb.SealState, version uint32) *fsmpb.DataKeyUse {
 // countAllCiphertexts counts the ciphertexts per data key version. It is needed for snapshots from
 // older program versions, which did not store these counts.
 func countAllCiphertexts(txn *memdb.Txn) {
-	meta := rowByID[*fsmpb.Meta](txn, tableMeta, []byte{0})
-	if meta.GetSeal() != nil || rowByID[*fsmpb.Secret](txn, tableSecrets, []byte(SecretKeyring)) == nil {
+	meta := rowByID(txn, tableMeta, []byte{0})
+	if meta.GetSeal() != nil || rowByID(txn, tableSecrets, []byte(SecretKeyring)) == nil {
 		return
 	}
 	meta = proto.CloneOf(meta)
@@ -126,15 +126,15 @@ func countAllCiphertexts(txn *memdb.Txn) {
 // allCiphertexts iterates over everything that data keys encrypt.
 func allCiphertexts(txn *memdb.Txn) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
-		if s := rowByID[*fsmpb.Secret](txn, tableSecrets, []byte(SecretSeed)); s != nil && !yield(s.GetSealed()) {
+		if s := rowByID(txn, tableSecrets, []byte(SecretSeed)); s != nil && !yield(s.GetSealed()) {
 			return
 		}
-		for k := range rows[*fsmpb.Key](txn, tableKeys, indexDataKeyVersion) {
+		for k := range rows(txn, tableKeys, indexDataKeyVersion) {
 			if !yield(k.GetSealed()) {
 				return
 			}
 		}
-		for o := range rows[*fsmpb.Object](txn, tableObjects, indexDataKeyVersion) {
+		for o := range rows(txn, tableObjects, indexDataKeyVersion) {
 			if !yield(ciphertextOf(o)) {
 				return
 			}
@@ -313,7 +313,7 @@ func (w sealTxn) storeReencryptedObject(r *fsmpb.Resealed, same func([]byte) boo
 // given version. The oldest data key comes first.
 func (v *View) EncryptedBelow(version uint32) iter.Seq[*fsmpb.Key] {
 	return func(yield func(*fsmpb.Key) bool) {
-		for k := range rows[*fsmpb.Key](v.txn, tableKeys, indexDataKeyVersion) {
+		for k := range rows(v.txn, tableKeys, indexDataKeyVersion) {
 			if DataKeyVersion(k.GetSealed()) >= version || !yield(k) {
 				return
 			}
@@ -352,7 +352,7 @@ const (
 )
 
 func (w sealTxn) secret(name string) *fsmpb.Secret {
-	return rowByID[*fsmpb.Secret](w.txn, tableSecrets, []byte(name))
+	return rowByID(w.txn, tableSecrets, []byte(name))
 }
 
 // putSecret stores an encrypted secret, and updates the count of ciphertexts per data key version.

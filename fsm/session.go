@@ -35,7 +35,7 @@ func (w clusterTxn) tick(t *fsmpb.Tick) Result {
 	w.keys().expireCountedExits()
 	w.keys().endLeases()
 	for {
-		a := lowestRow[*fsmpb.Allocation](w.txn, tableAllocations, indexFreeAt)
+		a := lowestRow(w.txn, tableAllocations, indexFreeAt)
 		if a == nil || a.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
 			break
 		}
@@ -50,7 +50,7 @@ func (w clusterTxn) setMember(c *fsmpb.SetMember) Result {
 	if m.GetNodeId() == "" || m.GetRaftAddress() == "" {
 		return Result{Refusal: refuseMemberIncomplete()}
 	}
-	old := rowByID[*fsmpb.Member](w.txn, tableMembers, []byte(m.GetNodeId()))
+	old := rowByID(w.txn, tableMembers, []byte(m.GetNodeId()))
 	if proto.Equal(old, m) {
 		return Result{}
 	}
@@ -65,7 +65,7 @@ func (w clusterTxn) setMember(c *fsmpb.SetMember) Result {
 
 func (w clusterTxn) removeMember(c *fsmpb.RemoveMember) Result {
 	id := c.GetNodeId()
-	m := rowByID[*fsmpb.Member](w.txn, tableMembers, []byte(id))
+	m := rowByID(w.txn, tableMembers, []byte(id))
 	if m == nil {
 		return Result{}
 	}

@@ -296,7 +296,7 @@ func explainWatermark(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, refusal 
 // signingHistory returns the history of a key. If none is stored, it returns an empty history that
 // is marked unknown.
 func (w signingTxn) signingHistory(pubkey []byte) *fsmpb.SigningHistory {
-	if h := rowByID[*fsmpb.SigningHistory](w.txn, tableSigningHistory, pubkey); h != nil {
+	if h := rowByID(w.txn, tableSigningHistory, pubkey); h != nil {
 		return h
 	}
 	return &fsmpb.SigningHistory{Pubkey: pubkey, Unknown: true}
@@ -306,13 +306,13 @@ func (w signingTxn) signingHistory(pubkey []byte) *fsmpb.SigningHistory {
 // code. The rate limit for refusals applies. Allowed signatures are not audited.
 func (w signingTxn) recordSigningRefusal(p *fsmpb.Pod, pubkey []byte, refusal *Refusal) {
 	row := &fsmpb.SigningRefusal{PodUid: truncate(p.GetUid()), Code: string(refusal.Code)}
-	if rowByID[*fsmpb.SigningRefusal](w.txn, tableSigningRefusals, signingRefusalKey(row)) != nil {
+	if rowByID(w.txn, tableSigningRefusals, signingRefusalKey(row)) != nil {
 		return
 	}
 	w.meta.NextSigningRefusal++
 	row.Seq = w.meta.GetNextSigningRefusal()
 	mustInsert(w.txn, tableSigningRefusals, row)
-	oldest := lowestRow[*fsmpb.SigningRefusal](w.txn, tableSigningRefusals, indexOrder)
+	oldest := lowestRow(w.txn, tableSigningRefusals, indexOrder)
 	if row.GetSeq()-oldest.GetSeq() >= maxSigningRefusals {
 		mustDelete(w.txn, tableSigningRefusals, oldest)
 	}
@@ -337,7 +337,7 @@ func signingRefusalKey(r *fsmpb.SigningRefusal) []byte {
 
 // SigningHistory returns what the key signed last, or nil if the state has no history for it.
 func (v *View) SigningHistory(pubkey []byte) *fsmpb.SigningHistory {
-	return rowByID[*fsmpb.SigningHistory](v.txn, tableSigningHistory, pubkey)
+	return rowByID(v.txn, tableSigningHistory, pubkey)
 }
 
 // RefuseSigner asks the gate whether the pod may use the key through the remote signer, for a
@@ -376,16 +376,16 @@ func (v *View) ForeseeSignature(
 		Code:   string(refusal.Code),
 	})
 	return refusal, refusal.Code == LostRace ||
-		rowByID[*fsmpb.SigningRefusal](v.txn, tableSigningRefusals, recorded) != nil
+		rowByID(v.txn, tableSigningRefusals, recorded) != nil
 }
 
 // RemotePods returns the pods with this UID that have an allocation with the remote signer, or are
 // in a shared pool.
 func (v *View) RemotePods(uid string) (pods []*fsmpb.Pod) {
-	for a := range rows[*fsmpb.Allocation](v.txn, tableAllocations, indexUID, []byte(uid+"\x00")...) {
+	for a := range rows(v.txn, tableAllocations, indexUID, []byte(uid+"\x00")...) {
 		pods = append(pods, a.GetPod())
 	}
-	for m := range rows[*fsmpb.PoolPod](v.txn, tablePoolPods, indexID, []byte(uid+"\x00")...) {
+	for m := range rows(v.txn, tablePoolPods, indexID, []byte(uid+"\x00")...) {
 		pods = addPod(pods, m.GetPod())
 	}
 	return pods

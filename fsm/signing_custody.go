@@ -27,7 +27,7 @@ func (w signingTxn) checkCustody(c keyRequest) *Refusal {
 	if r := w.request(c.GetPod()); r.GetPod().GetUid() == c.GetPod().GetUid() && r.GetRemote() != c.remote {
 		return refuseCustodyDiffers(c.GetPod().FullName(), r.GetRemote())
 	}
-	if !c.remote && rowByID[*fsmpb.RemotePod](w.txn, tableRemotePods, uidKey(c.GetPod())) != nil {
+	if !c.remote && rowByID(w.txn, tableRemotePods, uidKey(c.GetPod())) != nil {
 		return refuseCustodyWasRemote(c.GetPod().FullName(), c.GetPod().GetUid())
 	}
 	if c.remote && w.follows(remoteUIDsAreUnique) {
@@ -43,7 +43,7 @@ func (w signingTxn) checkCustody(c keyRequest) *Refusal {
 // uses the signer, it is never refused.
 func (v *View) RefuseSharedUID(p *fsmpb.Pod, selected func(*fsmpb.Pod) bool) (refusal *Refusal) {
 	pods := v.RemotePods(p.GetUid())
-	for r := range rows[*fsmpb.Request](v.txn, tableRequests, indexUID, []byte(p.GetUid()+"\x00")...) {
+	for r := range rows(v.txn, tableRequests, indexUID, []byte(p.GetUid()+"\x00")...) {
 		pods = append(pods, r.GetPod())
 	}
 	for _, other := range pods {
@@ -66,12 +66,12 @@ func (w signingTxn) rememberRemote(a *fsmpb.Allocation) {
 	if !a.GetRemote() || !w.follows(remotePodsAreRemembered) {
 		return
 	}
-	if rowByID[*fsmpb.RemotePod](w.txn, tableRemotePods, uidKey(a.GetPod())) != nil {
+	if rowByID(w.txn, tableRemotePods, uidKey(a.GetPod())) != nil {
 		return
 	}
 	w.meta.NextRemotePod++
 	mustInsert(w.txn, tableRemotePods, &fsmpb.RemotePod{Seq: w.meta.GetNextRemotePod(), Pod: a.GetPod()})
-	oldest := lowestRow[*fsmpb.RemotePod](w.txn, tableRemotePods, indexOrder)
+	oldest := lowestRow(w.txn, tableRemotePods, indexOrder)
 	if w.meta.GetNextRemotePod()-oldest.GetSeq() >= maxRemotePods {
 		mustDelete(w.txn, tableRemotePods, oldest)
 	}
@@ -80,7 +80,7 @@ func (w signingTxn) rememberRemote(a *fsmpb.Allocation) {
 // wasRemote reports whether a pod with this namespace and name is remembered as a user of the
 // remote signer.
 func (w signingTxn) wasRemote(name string) bool {
-	for r := range rowsFrom[*fsmpb.RemotePod](w.txn, tableRemotePods, nil) {
+	for r := range rowsFrom(w.txn, tableRemotePods, nil) {
 		if r.GetPod().FullName() == name {
 			return true
 		}
@@ -100,7 +100,7 @@ func uidKey(p *fsmpb.Pod) []byte {
 // key may have signed before. If the pod gets a keystore, it sets Unknown on any existing history,
 // because the cluster will not see what the pod signs.
 func (w signingTxn) beginCustody(k *fsmpb.Key, remote bool) {
-	h := rowByID[*fsmpb.SigningHistory](w.txn, tableSigningHistory, k.GetPubkey())
+	h := rowByID(w.txn, tableSigningHistory, k.GetPubkey())
 	switch {
 	case h == nil && remote:
 		h = &fsmpb.SigningHistory{Pubkey: k.GetPubkey(), Unknown: !neverSigned(w.meta, k)}
@@ -133,7 +133,7 @@ func remoteProof() *fsmpb.Proof {
 // history as incomplete (Unknown). So the signer refuses anything that could conflict with those
 // signatures. It returns the keys.
 func (w signingTxn) resumeRemote() (pubkeys [][]byte) {
-	for _, a := range collectRows(rowsFrom[*fsmpb.Allocation](w.txn, tableAllocations, nil)) {
+	for _, a := range collectRows(rowsFrom(w.txn, tableAllocations, nil)) {
 		if a.GetRemote() && a.GetProof() == nil {
 			pubkeys = append(pubkeys, w.keys().resumeHolding(a).GetKeys()...)
 		}
@@ -145,13 +145,13 @@ func (w signingTxn) resumeRemote() (pubkeys [][]byte) {
 // of old, the state that is being replaced, into those from the backup. Signatures may still be
 // missing, so it sets Unknown on every history.
 func (w signingTxn) rewindHistories(old *entryTxn) {
-	for _, h := range collectRows(rowsFrom[*fsmpb.SigningHistory](w.txn, tableSigningHistory, nil)) {
+	for _, h := range collectRows(rowsFrom(w.txn, tableSigningHistory, nil)) {
 		h = copyHistory(h)
 		h.Unknown = true
 		h.OutsideBound = nil
 		mustInsert(w.txn, tableSigningHistory, h)
 	}
-	for h := range rowsFrom[*fsmpb.SigningHistory](old.txn, tableSigningHistory, nil) {
+	for h := range rowsFrom(old.txn, tableSigningHistory, nil) {
 		h = mergeHistory(w.signingHistory(h.GetPubkey()), h)
 		h.Unknown = true
 		mustInsert(w.txn, tableSigningHistory, h)

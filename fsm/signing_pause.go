@@ -15,8 +15,6 @@ import (
 	"github.com/keysteward/keysteward/fsm/signerreason"
 )
 
-const tablePauses = "pauses"
-
 // MaxPauseTargets limits the targets of one command.
 const MaxPauseTargets = 1000
 
@@ -108,12 +106,12 @@ func pauseKey(t *fsmpb.PauseTarget) []byte {
 
 // Pauses iterates over all pauses, the widest scope first.
 func (v *View) Pauses() iter.Seq[*fsmpb.Pause] {
-	return rowsFrom[*fsmpb.Pause](v.txn, tablePauses, nil)
+	return rowsFrom(v.txn, tablePauses, nil)
 }
 
 // Pause returns the pause of exactly this target, or nil if there is none.
 func (v *View) Pause(t *fsmpb.PauseTarget) *fsmpb.Pause {
-	return rowByID[*fsmpb.Pause](v.txn, tablePauses, pauseKey(t))
+	return rowByID(v.txn, tablePauses, pauseKey(t))
 }
 
 // PauseOf returns the narrowest pause that stops the pod from signing with the key, or nil if there
@@ -123,7 +121,7 @@ func (v *View) PauseOf(p *fsmpb.Pod, k *fsmpb.Key) *fsmpb.Pause {
 }
 
 func pauseOf(txn *memdb.Txn, p *fsmpb.Pod, pubkey []byte) *fsmpb.Pause {
-	if lowestRow[*fsmpb.Pause](txn, tablePauses, indexID) == nil {
+	if lowestRow(txn, tablePauses, indexID) == nil {
 		return nil
 	}
 	v := &View{txn: txn}

@@ -17,7 +17,7 @@ func (v *View) RepeatedRefusal(
 		return nil
 	}
 	row := &fsmpb.SigningRefusal{PodUid: truncate(p.GetUid()), Code: string(refusal.Code)}
-	if rowByID[*fsmpb.SigningRefusal](v.txn, tableSigningRefusals, signingRefusalKey(row)) == nil {
+	if rowByID(v.txn, tableSigningRefusals, signingRefusalKey(row)) == nil {
 		return nil
 	}
 	return refusal

@@ -47,7 +47,7 @@ func LowestSource(h *fsmpb.SigningHistory) uint64 {
 
 // AssumedAbove returns the histories whose assumed source is above an epoch.
 func (v *View) AssumedAbove(epoch uint64) (list []*fsmpb.SigningHistory) {
-	for h := range rows[*fsmpb.SigningHistory](v.txn, tableSigningHistory, indexAssumed) {
+	for h := range rows(v.txn, tableSigningHistory, indexAssumed) {
 		if h.GetAssumedSource() <= epoch {
 			break
 		}
@@ -273,7 +273,7 @@ func (w signingTxn) dropSourceBound(pubkey []byte) {
 
 // endConfirmations undoes the confirmations of all keys. What a key has signed since then stays.
 func (w signingTxn) endConfirmations() {
-	for _, h := range collectRows(rowsFrom[*fsmpb.SigningHistory](w.txn, tableSigningHistory, nil)) {
+	for _, h := range collectRows(rowsFrom(w.txn, tableSigningHistory, nil)) {
 		if next := withoutConfirmation(h); !proto.Equal(h, next) {
 			mustInsert(w.txn, tableSigningHistory, next)
 		}
@@ -296,7 +296,7 @@ func withoutConfirmation(h *fsmpb.SigningHistory) *fsmpb.SigningHistory {
 // checkAssumedSources checks that only a watermark has an assumed source, and that only a history
 // without a watermark has a SourceBound.
 func (c *invariantChecker) checkAssumedSources() {
-	for h := range rowsFrom[*fsmpb.SigningHistory](c.view.txn, tableSigningHistory, nil) {
+	for h := range rowsFrom(c.view.txn, tableSigningHistory, nil) {
 		last := h.GetAttestation()
 		assumed := h.GetAssumedSource()
 		if assumed > 0 && (assumed <= last.GetSource() || assumed >= last.GetTarget()) {

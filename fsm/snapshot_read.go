@@ -64,7 +64,7 @@ func insertRows(txn *memdb.Txn, parts <-chan []tableRow) error {
 	log := new(auditLog)
 	for part := range parts {
 		for _, r := range part {
-			if err := insertRow(txn, r.table, r.row, dedup, log); err != nil {
+			if err := insertRow(txn, r, dedup, log); err != nil {
 				return err
 			}
 		}
@@ -77,7 +77,7 @@ func insertRows(txn *memdb.Txn, parts <-chan []tableRow) error {
 // deposit counts must have the lengths that other code relies on. This program must also support
 // the row's feature level.
 func checkMeta(txn *memdb.Txn) error {
-	meta := rowByID[*fsmpb.Meta](txn, tableMeta, []byte{0})
+	meta := rowByID(txn, tableMeta, []byte{0})
 	if meta == nil {
 		return fmt.Errorf("no counters: %w", ErrDamaged)
 	}
@@ -89,19 +89,19 @@ func checkMeta(txn *memdb.Txn) error {
 	return checkFeatureLevel(meta.GetFeatureLevel())
 }
 
-func insertRow(txn *memdb.Txn, table string, row any, dedup *deduplicator, log *auditLog) error {
-	if row == nil {
+func insertRow(txn *memdb.Txn, r tableRow, dedup *deduplicator, log *auditLog) error {
+	if r.table == nil {
 		return fmt.Errorf("a record of an unknown kind: %w", ErrDamaged)
 	}
-	if !isWellFormed(row) {
-		return fmt.Errorf("%s: a row without a name or in an unknown state: %w", table, ErrDamaged)
+	if !isWellFormed(r.row) {
+		return fmt.Errorf("%s: a row without a name or in an unknown state: %w", r.table.name, ErrDamaged)
 	}
-	dedup.deduplicate(row)
-	if a, ok := row.(*fsmpb.Audit); ok {
+	dedup.deduplicate(r.row)
+	if a, ok := r.row.(*fsmpb.Audit); ok {
 		return log.appendFromSnapshot(a)
 	}
-	if err := txn.Append(table, pack(row)); err != nil {
-		return fmt.Errorf("%s: %w: %w", table, ErrDamaged, err)
+	if err := txn.Append(r.table.name, pack(r.row)); err != nil {
+		return fmt.Errorf("%s: %w: %w", r.table.name, ErrDamaged, err)
 	}
 	return nil
 }
@@ -151,84 +151,6 @@ func isWellFormedOther(row any) bool {
 	return true
 }
 
-func rowOfRecord(rec *fsmpb.Record) (string, any) {
-	switch r := rec.GetRecord().(type) {
-	case *fsmpb.Record_Meta:
-		return tableMeta, r.Meta
-	case *fsmpb.Record_Member:
-		return tableMembers, r.Member
-	case *fsmpb.Record_Secret:
-		return tableSecrets, r.Secret
-	case *fsmpb.Record_Key:
-		return tableKeys, r.Key
-	case *fsmpb.Record_Request:
-		return tableRequests, r.Request
-	case *fsmpb.Record_Allocation:
-		return tableAllocations, r.Allocation
-	case *fsmpb.Record_Deposit:
-		return tableDeposits, r.Deposit
-	case *fsmpb.Record_Account:
-		return tableAccounts, r.Account
-	case *fsmpb.Record_DepositStatus:
-		return tableStatus, r.DepositStatus
-	case *fsmpb.Record_Token:
-		return tableTokens, r.Token
-	case *fsmpb.Record_Object:
-		return tableObjects, r.Object
-	case *fsmpb.Record_Certificate:
-		return tableCertificates, r.Certificate
-	case *fsmpb.Record_Staged:
-		return tableStaging, r.Staged
-	case *fsmpb.Record_Audit:
-		return tableAudit, r.Audit
-	}
-	return rowOfLaterRecord(rec)
-}
-
-// rowOfLaterRecord returns the table and the row for a snapshot record. It handles the tables that
-// exist from [SignerLevel] on.
-func rowOfLaterRecord(rec *fsmpb.Record) (string, any) {
-	switch r := rec.GetRecord().(type) {
-	case *fsmpb.Record_SigningHistory:
-		return tableSigningHistory, r.SigningHistory
-	case *fsmpb.Record_SigningRefusal:
-		return tableSigningRefusals, r.SigningRefusal
-	case *fsmpb.Record_Pause:
-		return tablePauses, r.Pause
-	case *fsmpb.Record_RemotePod:
-		return tableRemotePods, r.RemotePod
-	case *fsmpb.Record_Pool:
-		return tablePools, r.Pool
-	case *fsmpb.Record_DepositTerms:
-		return tableTerms, r.DepositTerms
-	case *fsmpb.Record_Offer:
-		return tableOffers, r.Offer
-	case *fsmpb.Record_PoolPod:
-		return tablePoolPods, r.PoolPod
-	case *fsmpb.Record_StakeChange:
-		return tableStakeChanges, r.StakeChange
-	case *fsmpb.Record_LastMove:
-		return tableLastMoves, r.LastMove
-	case *fsmpb.Record_CountedExit:
-		return tableCountedExits, r.CountedExit
-	case *fsmpb.Record_UndoneImport:
-		return tableUndoneImports, r.UndoneImport
-	case *fsmpb.Record_SubmittedExit:
-		return tableSubmittedExits, r.SubmittedExit
-	case *fsmpb.Record_ObservedCredentials:
-		return tableCredentials, r.ObservedCredentials
-	case *fsmpb.Record_Suspension:
-		return tableSuspensions, r.Suspension
-	case *fsmpb.Record_PersonMark:
-		return tablePersonMarks, r.PersonMark
-	case *fsmpb.Record_Erasure:
-		return tableErasures, r.Erasure
-	case *fsmpb.Record_LostKeys:
-		return tableLostKeys, r.LostKeys
-	}
-	return "", nil
-}
-
 // The reading goroutine sends decoded rows in batches. It may run far ahead of the inserting
 // goroutine, so that it can decode the deposits while the indexes of the keys are being built.
 const (
@@ -236,21 +158,22 @@ const (
 	partsAhead = 1024
 )
 
+// tableRow is the content of a record. Its table is nil for the header, the trailer, and a record
+// of an unknown kind.
 type tableRow struct {
-	table string
+	table *tableInfo
 	row   any
 }
 
 // readRows sends the rows of a snapshot, until its trailer or until stop is closed.
 func readRows(in io.Reader, parts chan<- []tableRow, stop <-chan struct{}) error {
 	r := &recordReader{in: bufio.NewReaderSize(in, 1<<16), sum: sha256.New()}
-	head, _, err := r.next()
+	first, err := r.next()
 	if err != nil {
 		return err
 	}
-	if head.GetHeader().GetFormat() != SnapshotFormat {
-		return fmt.Errorf("format %d, this version reads %d: %w",
-			head.GetHeader().GetFormat(), SnapshotFormat, ErrDamaged)
+	if header, _ := first.row.(*fsmpb.Header); header.GetFormat() != SnapshotFormat {
+		return fmt.Errorf("format %d, this version reads %d: %w", header.GetFormat(), SnapshotFormat, ErrDamaged)
 	}
 	for {
 		part, err := r.nextPart()
@@ -269,23 +192,17 @@ func readRows(in io.Reader, parts chan<- []tableRow, stop <-chan struct{}) error
 func (r *recordReader) nextPart() ([]tableRow, error) {
 	part := make([]tableRow, 0, rowsInPart)
 	for len(part) < rowsInPart {
-		rec, row, err := r.next()
+		next, err := r.next()
 		if err != nil {
 			return part, err
 		}
-		if t := rec.GetTrailer(); t != nil {
+		if t, ok := next.row.(*fsmpb.Trailer); ok {
 			if t.GetRecords() != r.records-1 || !bytes.Equal(t.GetSha256(), r.sum.Sum(nil)) {
 				return part, fmt.Errorf("the trailer does not match the records: %w", ErrDamaged)
 			}
 			break
 		}
-		table := tableDeposits
-		if row == nil {
-			table, row = rowOfRecord(rec)
-		} else if _, ok := row.(*fsmpb.Key); ok {
-			table = tableKeys
-		}
-		part = append(part, tableRow{table, row})
+		part = append(part, next)
 	}
 	return part, nil
 }
@@ -300,24 +217,18 @@ type recordReader struct {
 	records uint64
 }
 
-// next decodes the next record, and returns either the record or only the row inside it. It returns
-// only the row for keys and finalized deposits, because they are numerous and that is faster.
-func (r *recordReader) next() (*fsmpb.Record, any, error) {
+// next decodes the next record.
+func (r *recordReader) next() (tableRow, error) {
 	encoded, err := r.read()
 	if err != nil {
-		return nil, nil, err
+		return tableRow{}, err
 	}
-	var rec *fsmpb.Record
-	row, err := decodeFrequentRow(encoded)
-	if row == nil && err == nil {
-		rec = &fsmpb.Record{}
-		err = proto.Unmarshal(encoded, rec)
-	}
+	row, err := decodeRecord(encoded)
 	if err != nil {
-		return nil, nil, fmt.Errorf("record %d: %w: %w", r.records, ErrDamaged, err)
+		return tableRow{}, fmt.Errorf("record %d: %w: %w", r.records, ErrDamaged, err)
 	}
 	r.records++
-	return rec, row, nil
+	return row, nil
 }
 
 // read returns an encoded record, which is valid until the next call.
@@ -360,25 +271,35 @@ func (r *recordReader) length() (uint64, error) {
 	return size, nil
 }
 
-// decodeFrequentRow is the fast path for decoding the most common records: keys and finalized
-// deposits. It returns the row inside the record. It returns nil for other records, and for any
-// record that this program would have encoded differently.
-func decodeFrequentRow(record []byte) (any, error) {
-	number, kind, n := protowire.ConsumeTag(record)
-	uncommon := number != keyRecord && number != depositRecord
-	if n < 0 || kind != protowire.BytesType || uncommon {
-		return nil, nil
+// decodeRecord returns the content of an encoded [fsmpb.Record]. If the record has one row and
+// nothing else, as this program writes it, only the row is decoded, which is faster.
+func decodeRecord(record []byte) (tableRow, error) {
+	field, kind, n := protowire.ConsumeTag(record)
+	t := tablesByRecord[field]
+	if t == nil || kind != protowire.BytesType {
+		return decodeWholeRecord(record)
 	}
 	encoded, m := protowire.ConsumeBytes(record[n:])
 	if m < 0 || n+m != len(record) {
-		return nil, nil
+		return decodeWholeRecord(record)
 	}
-	if number == depositRecord {
+	if t == tableDeposits.tableInfo {
 		if p := packEncodedDeposit(encoded); p != nil {
-			return p, nil
+			return tableRow{t, p}, nil
 		}
-		return nil, nil
 	}
-	k := &fsmpb.Key{}
-	return k, proto.Unmarshal(encoded, k)
+	row := t.message.New().Interface()
+	return tableRow{t, row}, proto.Unmarshal(encoded, row)
+}
+
+func decodeWholeRecord(encoded []byte) (tableRow, error) {
+	record := (&fsmpb.Record{}).ProtoReflect()
+	if err := proto.Unmarshal(encoded, record.Interface()); err != nil {
+		return tableRow{}, err
+	}
+	field := record.WhichOneof(record.Descriptor().Oneofs().Get(0))
+	if field == nil {
+		return tableRow{}, nil
+	}
+	return tableRow{tablesByRecord[field.Number()], record.Get(field).Message().Interface()}, nil
 }

@@ -68,7 +68,7 @@ func (s *deduplicator) pubkeys(list [][]byte) [][]byte {
 }
 
 func (s *deduplicator) pubkey(pubkey []byte) []byte {
-	if k := rowByID[*fsmpb.Key](s.txn, tableKeys, pubkey); k != nil {
+	if k := rowByID(s.txn, tableKeys, pubkey); k != nil {
 		return k.GetPubkey()
 	}
 	return pubkey

@@ -34,7 +34,7 @@ func populatedReplica(t rapid.TB) *replica {
 	r.observe(mined, keys[2])
 	r.importNew(pubkey(1<<20), pubkey(1<<20+1))
 	r.confirm(pubkey(1<<20), 500)
-	r.retire(RetiredOperator, lowestRow[*fsmpb.Key](r.View().txn, tableKeys, indexGenerated).GetPubkey())
+	r.retire(RetiredOperator, lowestRow(r.View().txn, tableKeys, indexGenerated).GetPubkey())
 	r.ok(&fsmpb.ObserveValidators{Validators: []*fsmpb.Validator{{
 		Pubkey:               r.View().Allocation("ns", "b").GetKeys()[0],
 		Status:               "active_ongoing",

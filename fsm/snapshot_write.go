@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"hash"
 	"io"
-	"iter"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -16,10 +15,9 @@ import (
 // SnapshotFormat is the version of the stream that [View.WriteTo] writes.
 const SnapshotFormat = 1
 
-// These are the field numbers in [fsmpb.Record] of the two most numerous kinds of records.
-const (
-	keyRecord     = 5
-	depositRecord = 8
+var (
+	headerRecord  = recordField(&fsmpb.Header{})
+	trailerRecord = recordField(&fsmpb.Trailer{})
 )
 
 var marshal = proto.MarshalOptions{Deterministic: true}
@@ -28,17 +26,12 @@ var marshal = proto.MarshalOptions{Deterministic: true}
 // trailer with the SHA-256 of everything before it. The bytes depend on the state alone.
 func (v *View) WriteTo(out io.Writer) (int64, error) {
 	s := &recordWriter{out: out, sum: sha256.New()}
-	s.put(&fsmpb.Record{Record: &fsmpb.Record_Header{Header: &fsmpb.Header{Format: SnapshotFormat}}})
-	for r := range v.recordsWith(s.putPacked) {
-		s.put(r)
-		if s.err != nil {
-			break
-		}
+	s.put(headerRecord, &fsmpb.Header{Format: SnapshotFormat})
+	for _, t := range tables {
+		s.putTable(v, t)
 	}
 	s.flush()
-	s.put(&fsmpb.Record{Record: &fsmpb.Record_Trailer{
-		Trailer: &fsmpb.Trailer{Records: s.records, Sha256: s.sum.Sum(nil)},
-	}})
+	s.put(trailerRecord, &fsmpb.Trailer{Records: s.records, Sha256: s.sum.Sum(nil)})
 	s.flush()
 	if s.err != nil {
 		return s.n, fmt.Errorf("write snapshot: %w", s.err)
@@ -56,114 +49,6 @@ func (v *View) Hash() [sha256.Size]byte {
 	return [sha256.Size]byte(h.Sum(nil))
 }
 
-// recordsWith iterates over all records of the state. The callback packed is optional. If it is
-// set, each [packedDeposit] goes to the callback instead of being yielded, and the callback can end
-// the iteration by returning false.
-func (v *View) recordsWith(packed func(*packedDeposit) bool) iter.Seq[*fsmpb.Record] {
-	return func(yield func(*fsmpb.Record) bool) {
-		_ = yield(&fsmpb.Record{Record: &fsmpb.Record_Meta{Meta: v.Meta()}}) &&
-			yieldRows(v, tableMembers, yield, func(m *fsmpb.Member) *fsmpb.Record {
-				return &fsmpb.Record{Record: &fsmpb.Record_Member{Member: m}}
-			}) && yieldRows(v, tableSecrets, yield, func(s *fsmpb.Secret) *fsmpb.Record {
-			return &fsmpb.Record{Record: &fsmpb.Record_Secret{Secret: s}}
-		}) && yieldRows(v, tableKeys, yield, func(k *fsmpb.Key) *fsmpb.Record {
-			return &fsmpb.Record{Record: &fsmpb.Record_Key{Key: k}}
-		}) && yieldRows(v, tableRequests, yield, func(r *fsmpb.Request) *fsmpb.Record {
-			return &fsmpb.Record{Record: &fsmpb.Record_Request{Request: r}}
-		}) && yieldRows(v, tableAllocations, yield, func(a *fsmpb.Allocation) *fsmpb.Record {
-			return &fsmpb.Record{Record: &fsmpb.Record_Allocation{Allocation: a}}
-		}) && v.yieldDeposits(packed, func(d *fsmpb.Deposit) bool {
-			return yield(&fsmpb.Record{Record: &fsmpb.Record_Deposit{Deposit: d}})
-		}) && yieldRows(v, tableAccounts, yield, func(a *fsmpb.Account) *fsmpb.Record {
-			return &fsmpb.Record{Record: &fsmpb.Record_Account{Account: a}}
-		}) && yieldRows(v, tableStatus, yield, func(s *fsmpb.DepositStatus) *fsmpb.Record {
-			return &fsmpb.Record{Record: &fsmpb.Record_DepositStatus{DepositStatus: s}}
-		}) && yieldRows(v, tableTokens, yield, func(t *fsmpb.Token) *fsmpb.Record {
-			return &fsmpb.Record{Record: &fsmpb.Record_Token{Token: t}}
-		}) && yieldRows(v, tableObjects, yield, func(o *fsmpb.Object) *fsmpb.Record {
-			return &fsmpb.Record{Record: &fsmpb.Record_Object{Object: o}}
-		}) && yieldRows(v, tableCertificates, yield, func(c *fsmpb.Certificate) *fsmpb.Record {
-			return &fsmpb.Record{Record: &fsmpb.Record_Certificate{Certificate: c}}
-		}) && yieldRows(v, tableStaging, yield, func(s *fsmpb.Staged) *fsmpb.Record {
-			return &fsmpb.Record{Record: &fsmpb.Record_Staged{Staged: s}}
-		}) && v.yieldLaterTables(yield) && v.yieldAuditRecords(yield)
-	}
-}
-
-// yieldRows yields one table's rows and reports whether to continue.
-func yieldRows[T any](v *View, table string, yield func(*fsmpb.Record) bool, wrap func(T) *fsmpb.Record) bool {
-	for row := range rowsFrom[T](v.txn, table, nil) {
-		if !yield(wrap(row)) {
-			return false
-		}
-	}
-	return true
-}
-
-// yieldLaterTables yields the rows of the tables that exist from [SignerLevel] on, and reports
-// whether to continue.
-func (v *View) yieldLaterTables(yield func(*fsmpb.Record) bool) bool {
-	return yieldRows(v, tableSigningHistory, yield, func(h *fsmpb.SigningHistory) *fsmpb.Record {
-		return &fsmpb.Record{Record: &fsmpb.Record_SigningHistory{SigningHistory: h}}
-	}) && yieldRows(v, tableSigningRefusals, yield, func(r *fsmpb.SigningRefusal) *fsmpb.Record {
-		return &fsmpb.Record{Record: &fsmpb.Record_SigningRefusal{SigningRefusal: r}}
-	}) && yieldRows(v, tablePauses, yield, func(p *fsmpb.Pause) *fsmpb.Record {
-		return &fsmpb.Record{Record: &fsmpb.Record_Pause{Pause: p}}
-	}) && yieldRows(v, tableRemotePods, yield, func(r *fsmpb.RemotePod) *fsmpb.Record {
-		return &fsmpb.Record{Record: &fsmpb.Record_RemotePod{RemotePod: r}}
-	}) && yieldRows(v, tablePools, yield, func(p *fsmpb.Pool) *fsmpb.Record {
-		return &fsmpb.Record{Record: &fsmpb.Record_Pool{Pool: p}}
-	}) && yieldRows(v, tableTerms, yield, func(t *fsmpb.DepositTerms) *fsmpb.Record {
-		return &fsmpb.Record{Record: &fsmpb.Record_DepositTerms{DepositTerms: t}}
-	}) && yieldRows(v, tableOffers, yield, func(o *fsmpb.Offer) *fsmpb.Record {
-		return &fsmpb.Record{Record: &fsmpb.Record_Offer{Offer: o}}
-	}) && yieldRows(v, tablePoolPods, yield, func(p *fsmpb.PoolPod) *fsmpb.Record {
-		return &fsmpb.Record{Record: &fsmpb.Record_PoolPod{PoolPod: p}}
-	}) && yieldRows(v, tableStakeChanges, yield, func(s *fsmpb.StakeChange) *fsmpb.Record {
-		return &fsmpb.Record{Record: &fsmpb.Record_StakeChange{StakeChange: s}}
-	}) && yieldRows(v, tableLastMoves, yield, func(m *fsmpb.LastMove) *fsmpb.Record {
-		return &fsmpb.Record{Record: &fsmpb.Record_LastMove{LastMove: m}}
-	}) && yieldRows(v, tableCountedExits, yield, func(e *fsmpb.CountedExit) *fsmpb.Record {
-		return &fsmpb.Record{Record: &fsmpb.Record_CountedExit{CountedExit: e}}
-	}) && yieldRows(v, tableSubmittedExits, yield, func(e *fsmpb.SubmittedExit) *fsmpb.Record {
-		return &fsmpb.Record{Record: &fsmpb.Record_SubmittedExit{SubmittedExit: e}}
-	}) && yieldRows(v, tableCredentials, yield, func(c *fsmpb.ObservedCredentials) *fsmpb.Record {
-		return &fsmpb.Record{Record: &fsmpb.Record_ObservedCredentials{ObservedCredentials: c}}
-	}) && yieldRows(v, tableUndoneImports, yield, func(u *fsmpb.UndoneImport) *fsmpb.Record {
-		return &fsmpb.Record{Record: &fsmpb.Record_UndoneImport{UndoneImport: u}}
-	}) && yieldRows(v, tableSuspensions, yield, func(s *fsmpb.Suspension) *fsmpb.Record {
-		return &fsmpb.Record{Record: &fsmpb.Record_Suspension{Suspension: s}}
-	}) && yieldRows(v, tablePersonMarks, yield, func(m *fsmpb.PersonMark) *fsmpb.Record {
-		return &fsmpb.Record{Record: &fsmpb.Record_PersonMark{PersonMark: m}}
-	}) && yieldRows(v, tableErasures, yield, func(e *fsmpb.Erasure) *fsmpb.Record {
-		return &fsmpb.Record{Record: &fsmpb.Record_Erasure{Erasure: e}}
-	}) && yieldRows(v, tableLostKeys, yield, func(l *fsmpb.LostKeys) *fsmpb.Record {
-		return &fsmpb.Record{Record: &fsmpb.Record_LostKeys{LostKeys: l}}
-	})
-}
-
-func (v *View) yieldAuditRecords(yield func(*fsmpb.Record) bool) bool {
-	for a := range v.Audit(0) {
-		if !yield(&fsmpb.Record{Record: &fsmpb.Record_Audit{Audit: a}}) {
-			return false
-		}
-	}
-	return true
-}
-
-func (v *View) yieldDeposits(packed func(*packedDeposit) bool, yield func(*fsmpb.Deposit) bool) bool {
-	ok := true
-	must(v.txn.Ascend(tableDeposits, indexID, nil, func(row any) bool {
-		if p, is := row.(*packedDeposit); is && packed != nil {
-			ok = packed(p)
-		} else {
-			ok = yield(rowOf[*fsmpb.Deposit](row, nil))
-		}
-		return ok
-	}))
-	return ok
-}
-
 // recordWriter writes records until the first error.
 type recordWriter struct {
 	out io.Writer
@@ -178,26 +63,41 @@ type recordWriter struct {
 // writeBufferBytes is how many bytes are buffered before they are written.
 const writeBufferBytes = 64 << 10
 
-func (s *recordWriter) put(r *fsmpb.Record) {
+// putTable writes a record for each row of a table.
+func (s *recordWriter) putTable(v *View, t *tableInfo) {
+	must(v.txn.Ascend(t.name, indexID, nil, func(stored any) bool {
+		switch row := stored.(type) {
+		case *packedDeposit:
+			s.beginRecord(t.record, row.size())
+			s.buffered = row.appendTo(s.buffered)
+			s.finishRecord()
+		case *auditLog:
+			for a := range v.Audit(0) {
+				s.put(t.record, a)
+			}
+		default:
+			s.put(t.record, rowOf[proto.Message](row, nil))
+		}
+		return s.err == nil
+	}))
+}
+
+// put writes the record that has m in the given field.
+func (s *recordWriter) put(field protowire.Number, m proto.Message) {
 	if s.err != nil {
 		return
 	}
-	s.buffered = protowire.AppendVarint(s.buffered, uint64(marshal.Size(r))) //nolint:gosec // a length
-	s.buffered, s.err = proto.MarshalOptions{Deterministic: true, UseCachedSize: true}.MarshalAppend(s.buffered, r)
+	s.beginRecord(field, marshal.Size(m))
+	s.buffered, s.err = proto.MarshalOptions{Deterministic: true, UseCachedSize: true}.MarshalAppend(s.buffered, m)
 	s.finishRecord()
 }
 
-// putPacked writes an encoded deposit and reports whether to continue.
-func (s *recordWriter) putPacked(d *packedDeposit) bool {
-	if s.err == nil {
-		//nolint:gosec // a length
-		s.buffered = protowire.AppendVarint(s.buffered,
-			uint64(protowire.SizeTag(depositRecord)+protowire.SizeBytes(d.size())))
-		s.buffered = protowire.AppendTag(s.buffered, depositRecord, protowire.BytesType)
-		s.buffered = d.appendTo(protowire.AppendVarint(s.buffered, uint64(d.size()))) //nolint:gosec // a length
-		s.finishRecord()
-	}
-	return s.err == nil
+// beginRecord writes all of a record that precedes its message, which has size bytes.
+func (s *recordWriter) beginRecord(field protowire.Number, size int) {
+	total := protowire.SizeTag(field) + protowire.SizeBytes(size)
+	s.buffered = protowire.AppendVarint(s.buffered, uint64(total)) //nolint:gosec // a length
+	s.buffered = protowire.AppendTag(s.buffered, field, protowire.BytesType)
+	s.buffered = protowire.AppendVarint(s.buffered, uint64(size)) //nolint:gosec // a length
 }
 
 func (s *recordWriter) finishRecord() {

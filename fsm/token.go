@@ -14,7 +14,6 @@ import (
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
 // These constants limit access tokens.
@@ -41,24 +40,15 @@ func hasValidRole(t *fsmpb.Token, level uint32) bool {
 	return slices.Contains(tokenRoles, t.GetRole()) || isAuditor || isUserToken(t, level) || isPodToken(t, level)
 }
 
-// tokenTable has the tokens by ID and by hash.
-func tokenTable() *memdb.TableSchema {
-	return newTable(
-		tableTokens,
-		func(t *fsmpb.Token) []byte { return []byte(t.GetId()) },
-		partialIndex(indexHash, nil, func(t *fsmpb.Token) []byte { return t.GetSha256() }),
-	)
-}
-
 // Token returns the access token with the ID, or nil if there is none.
 func (v *View) Token(id string) *fsmpb.Token {
-	return rowByID[*fsmpb.Token](v.txn, tableTokens, []byte(id))
+	return rowByID(v.txn, tableTokens, []byte(id))
 }
 
 // TokenBySHA256 returns the access token with the hash, or nil if there is none. It may have
 // expired.
 func (v *View) TokenBySHA256(hash [sha256.Size]byte) *fsmpb.Token {
-	for t := range rows[*fsmpb.Token](v.txn, tableTokens, indexHash, hash[:]...) {
+	for t := range rows(v.txn, tableTokens, indexHash, hash[:]...) {
 		return t
 	}
 	return nil
@@ -66,7 +56,7 @@ func (v *View) TokenBySHA256(hash [sha256.Size]byte) *fsmpb.Token {
 
 // Tokens iterates over the access tokens in the order of their IDs, starting at from.
 func (v *View) Tokens(from string) iter.Seq[*fsmpb.Token] {
-	return rowsFrom[*fsmpb.Token](v.txn, tableTokens, []byte(from))
+	return rowsFrom(v.txn, tableTokens, []byte(from))
 }
 
 // tokenID returns the first bytes of the token's hash in hex. They reveal nothing about the token,
@@ -107,7 +97,7 @@ func (w tokenTxn) createToken(c *fsmpb.CreateToken) Result {
 			return Result{Refusal: refusal}
 		}
 	}
-	if old := rowByID[*fsmpb.Token](w.txn, tableTokens, []byte(t.GetId())); old != nil {
+	if old := rowByID(w.txn, tableTokens, []byte(t.GetId())); old != nil {
 		repeated := proto.CloneOf(t)
 		repeated.CreatedWallMs = old.GetCreatedWallMs()
 		repeated.CreatedBy = old.GetCreatedBy()
@@ -137,7 +127,7 @@ func (w tokenTxn) createToken(c *fsmpb.CreateToken) Result {
 func (w tokenTxn) enforceTokenLimits(t *fsmpb.Token) *Refusal {
 	n := 0
 	var own, expired []*fsmpb.Token
-	for other := range rowsFrom[*fsmpb.Token](w.txn, tableTokens, nil) {
+	for other := range rowsFrom(w.txn, tableTokens, nil) {
 		n++
 		if t.GetCloud() != "" && IsTokenOf(other, t.GetProjects()[0], t.GetCloud()) && other.GetUser() == t.GetUser() {
 			own = append(own, other)
@@ -177,13 +167,13 @@ func (w tokenTxn) extendTokens(c *fsmpb.ExtendTokens) Result {
 		return Result{Refusal: refuseTokenExpiryInvalid()}
 	}
 	for _, id := range c.GetIds() {
-		if rowByID[*fsmpb.Token](w.txn, tableTokens, []byte(id)) == nil {
+		if rowByID(w.txn, tableTokens, []byte(id)) == nil {
 			return Result{Refusal: refuseTokenUnknown(truncate(id))}
 		}
 	}
 	tokens := make([]*fsmpb.Token, len(c.GetIds()))
 	for i, id := range c.GetIds() {
-		t := rowByID[*fsmpb.Token](w.txn, tableTokens, []byte(id))
+		t := rowByID(w.txn, tableTokens, []byte(id))
 		if old := t.GetExpiresWallMs(); old != 0 && (expires == 0 || expires > old) {
 			t = proto.CloneOf(t)
 			t.ExpiresWallMs = expires
@@ -198,7 +188,7 @@ func (w tokenTxn) extendTokens(c *fsmpb.ExtendTokens) Result {
 
 // revokeToken deletes a token.
 func (w tokenTxn) revokeToken(c *fsmpb.RevokeToken) Result {
-	t := rowByID[*fsmpb.Token](w.txn, tableTokens, []byte(c.GetId()))
+	t := rowByID(w.txn, tableTokens, []byte(c.GetId()))
 	if t == nil {
 		return Result{Refusal: refuseTokenUnknown(truncate(c.GetId()))}
 	}
@@ -334,7 +324,7 @@ func (w tokenTxn) setTokenUser(t *fsmpb.Token, cloud, user string) *Refusal {
 // is the stored [*fsmpb.Token]. If an earlier command has already bound the token, it stays
 // unchanged and may refer to a different cloud.
 func (w tokenTxn) bindToken(requested *fsmpb.Token) Result {
-	t := rowByID[*fsmpb.Token](w.txn, tableTokens, []byte(requested.GetId()))
+	t := rowByID(w.txn, tableTokens, []byte(requested.GetId()))
 	switch {
 	case t.GetRole() != roleUser:
 		return Result{Refusal: refuseTokenUnknown(truncate(requested.GetId()))}
@@ -371,7 +361,7 @@ func (w tokenTxn) revokeFormerUsers(o *fsmpb.Object) {
 	project := o.GetCloud().GetProject()
 	name := o.GetCloud().GetMetadata().GetName()
 	cloud := w.clouds().cloud(project, name).GetCloud()
-	for _, t := range collectRows(rowsFrom[*fsmpb.Token](w.txn, tableTokens, nil)) {
+	for _, t := range collectRows(rowsFrom(w.txn, tableTokens, nil)) {
 		if IsTokenOf(t, project, name) && (!namesUser(cloud, t.GetUser()) || hasIdentity(cloud, t.GetUser())) {
 			w.dropToken(t)
 		}

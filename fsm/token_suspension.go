@@ -16,8 +16,6 @@ import (
 // an admin lifts a suspension: a restore keeps the suspensions of both the backup and the discarded
 // state.
 
-const tableSuspensions = "suspensions"
-
 // MaxSuspensions is the highest number of suspensions that admins can create.
 const MaxSuspensions = 10_000
 
@@ -37,7 +35,7 @@ func personText(email, subject string) string {
 
 // Suspensions iterates over the suspended people: first by address, then by subject.
 func (v *View) Suspensions() iter.Seq[*fsmpb.Suspension] {
-	return rowsFrom[*fsmpb.Suspension](v.txn, tableSuspensions, nil)
+	return rowsFrom(v.txn, tableSuspensions, nil)
 }
 
 // IsSuspended reports whether a person has lost her logical clouds: a suspension names her, or the
@@ -54,7 +52,7 @@ func (v *View) SuspensionNames(email, subject string) bool {
 }
 
 func (v *View) suspension(email, subject string) *fsmpb.Suspension {
-	return rowByID[*fsmpb.Suspension](v.txn, tableSuspensions, suspensionKey(email, subject))
+	return rowByID(v.txn, tableSuspensions, suspensionKey(email, subject))
 }
 
 func namesOnePerson(email, subject string) bool {

@@ -18,8 +18,6 @@ import (
 // was "found")? And has a suspension of hers been lifted since she signed in? Her session carries
 // the [View.ResumeStamp] that she had when she signed in, so no clocks are compared.
 
-const tablePersonMarks = "person_marks"
-
 // MaxFoundSubjects is the maximum number of subjects to which commands extend one suspension.
 const MaxFoundSubjects = 32
 
@@ -39,11 +37,11 @@ func (v *View) ResumeStamp(email, subject string) int64 {
 }
 
 func (v *View) personMark(email, subject string) *fsmpb.PersonMark {
-	return rowByID[*fsmpb.PersonMark](v.txn, tablePersonMarks, suspensionKey(email, subject))
+	return rowByID(v.txn, tablePersonMarks, suspensionKey(email, subject))
 }
 
 func (v *View) personMarks() iter.Seq[*fsmpb.PersonMark] {
-	return rowsFrom[*fsmpb.PersonMark](v.txn, tablePersonMarks, nil)
+	return rowsFrom(v.txn, tablePersonMarks, nil)
 }
 
 func (w tokenTxn) changeMark(email, subject string, change func(*fsmpb.PersonMark)) {

@@ -25,34 +25,34 @@ func (s *store) view() *View { return &View{txn: s.db.Txn(false), from: s} }
 
 // Meta returns the cluster-wide values of the state, such as its counters, cluster time and feature
 // level.
-func (v *View) Meta() *fsmpb.Meta { return rowByID[*fsmpb.Meta](v.txn, tableMeta, []byte{0}) }
+func (v *View) Meta() *fsmpb.Meta { return rowByID(v.txn, tableMeta, []byte{0}) }
 
 // Key returns the key with the public key (48 bytes), or nil if it is unknown.
-func (v *View) Key(pubkey []byte) *fsmpb.Key { return rowByID[*fsmpb.Key](v.txn, tableKeys, pubkey) }
+func (v *View) Key(pubkey []byte) *fsmpb.Key { return rowByID(v.txn, tableKeys, pubkey) }
 
 // Keys iterates over the keys in the order of their public keys, starting at from.
 func (v *View) Keys(from []byte) iter.Seq[*fsmpb.Key] {
-	return rowsFrom[*fsmpb.Key](v.txn, tableKeys, from)
+	return rowsFrom(v.txn, tableKeys, from)
 }
 
 // Allocation returns the allocation of the pod name, or nil if there is none.
 func (v *View) Allocation(namespace, name string) *fsmpb.Allocation {
-	return rowByID[*fsmpb.Allocation](v.txn, tableAllocations, podKey(namespace, name))
+	return rowByID(v.txn, tableAllocations, podKey(namespace, name))
 }
 
 // Allocations iterates over all allocations by namespace and name.
 func (v *View) Allocations() iter.Seq[*fsmpb.Allocation] {
-	return rowsFrom[*fsmpb.Allocation](v.txn, tableAllocations, nil)
+	return rowsFrom(v.txn, tableAllocations, nil)
 }
 
 // Request returns the pending request of the pod name, or nil if there is none.
 func (v *View) Request(namespace, name string) *fsmpb.Request {
-	return rowByID[*fsmpb.Request](v.txn, tableRequests, podKey(namespace, name))
+	return rowByID(v.txn, tableRequests, podKey(namespace, name))
 }
 
 // Requests iterates over all pending requests, by namespace and name.
 func (v *View) Requests() iter.Seq[*fsmpb.Request] {
-	return rowsFrom[*fsmpb.Request](v.txn, tableRequests, nil)
+	return rowsFrom(v.txn, tableRequests, nil)
 }
 
 // Shortfall returns how many keys must be generated for pending requests and shared pools.
@@ -70,18 +70,18 @@ func (v *View) shortfallOf(pool uint32) int {
 
 // Deposit returns the deposit for the public key, or nil if there is none.
 func (v *View) Deposit(pubkey []byte) *fsmpb.Deposit {
-	return rowByID[*fsmpb.Deposit](v.txn, tableDeposits, pubkey)
+	return rowByID(v.txn, tableDeposits, pubkey)
 }
 
 // Deposits iterates over the deposits in the order of their public keys, starting at from.
 func (v *View) Deposits(from []byte) iter.Seq[*fsmpb.Deposit] {
-	return rowsFrom[*fsmpb.Deposit](v.txn, tableDeposits, from)
+	return rowsFrom(v.txn, tableDeposits, from)
 }
 
 // DepositsIn iterates over the deposits in one state, oldest first. It yields nothing for finalized
 // deposits, because they are not indexed by state.
 func (v *View) DepositsIn(state fsmpb.DepositState) iter.Seq[*fsmpb.Deposit] {
-	return rows[*fsmpb.Deposit](v.txn, tableDeposits, indexState, stateKey(state)...)
+	return rows(v.txn, tableDeposits, indexState, stateKey(state)...)
 }
 
 // ToSign iterates over the planned deposits that may be signed, in signing order. Pools are served
@@ -139,43 +139,37 @@ func (v *View) lastPaidPool() uint32 {
 // DepositStatus returns the reason why deposits are waiting. Its code is empty if they are not
 // waiting.
 func (v *View) DepositStatus() *fsmpb.DepositStatus {
-	return rowByID[*fsmpb.DepositStatus](v.txn, tableStatus, []byte{0})
+	return rowByID(v.txn, tableStatus, []byte{0})
 }
 
 // Account returns a funding account by its address (20 bytes), or nil if it is unknown.
 func (v *View) Account(chainID uint64, address []byte) *fsmpb.Account {
-	return rowByID[*fsmpb.Account](v.txn, tableAccounts, accountKey(chainID, address))
+	return rowByID(v.txn, tableAccounts, accountKey(chainID, address))
 }
 
 // Accounts iterates over all funding accounts.
 func (v *View) Accounts() iter.Seq[*fsmpb.Account] {
-	return rowsFrom[*fsmpb.Account](v.txn, tableAccounts, nil)
+	return rowsFrom(v.txn, tableAccounts, nil)
 }
 
 // Member returns the member with the node ID, or nil if there is none.
 func (v *View) Member(nodeID string) *fsmpb.Member {
-	return rowByID[*fsmpb.Member](v.txn, tableMembers, []byte(nodeID))
+	return rowByID(v.txn, tableMembers, []byte(nodeID))
 }
 
 // Members iterates over all members by node ID.
 func (v *View) Members() iter.Seq[*fsmpb.Member] {
-	return rowsFrom[*fsmpb.Member](v.txn, tableMembers, nil)
+	return rowsFrom(v.txn, tableMembers, nil)
 }
 
 // Secret returns an encrypted secret by its name, or nil if there is none.
 func (v *View) Secret(name string) *fsmpb.Secret {
-	return rowByID[*fsmpb.Secret](v.txn, tableSecrets, []byte(name))
+	return rowByID(v.txn, tableSecrets, []byte(name))
 }
 
 // Audit iterates over the audit records that the state keeps, starting at the sequence number from.
 func (v *View) Audit(from uint64) iter.Seq[*fsmpb.Audit] {
 	return slices.Values(auditLogOf(v.txn).recordsFrom(from))
-}
-
-func rowsFrom[T any](txn *memdb.Txn, table string, from []byte) iter.Seq[T] {
-	return func(yield func(T) bool) {
-		must(txn.Ascend(table, indexID, from, func(row any) bool { return yield(rowOf[T](row, nil)) }))
-	}
 }
 
 // Changes watches a set of tables or rows for changes made after a [View] was taken. It may also
@@ -187,7 +181,7 @@ type Changes struct {
 // WatchPod watches the allocation and the request of a pod name.
 func (v *View) WatchPod(namespace, name string) Changes {
 	c := Changes{chans: []<-chan struct{}{v.from.replaced}}
-	for _, table := range []string{tableAllocations, tableRequests} {
+	for _, table := range []string{tableAllocations.name, tableRequests.name} {
 		ch, err := v.txn.WatchRow(table, podKey(namespace, name))
 		if err != nil {
 			panic(fmt.Sprintf("watch %s: %v", table, err))
@@ -232,13 +226,11 @@ func (v *View) WatchSecrets() Changes { return v.watch(tableSecrets) }
 // member's snapshot.
 func (v *View) WatchReplaced() Changes { return Changes{chans: []<-chan struct{}{v.from.replaced}} }
 
-func (v *View) watch(tables ...string) Changes {
+func (v *View) watch(watched ...anyTable) Changes {
 	c := Changes{chans: []<-chan struct{}{v.from.replaced}}
-	for _, table := range tables {
-		ch, err := v.txn.Watch(table)
-		if err != nil {
-			panic(fmt.Sprintf("watch %s: %v", table, err))
-		}
+	for _, t := range watched {
+		ch, err := v.txn.Watch(t.describe().name)
+		must(err)
 		c.chans = append(c.chans, ch)
 	}
 	return c
@@ -272,6 +264,6 @@ func (v *View) IsEmpty() bool {
 	for range v.Pools() {
 		return false
 	}
-	return v.Secret(SecretSeed) == nil && lowestRow[*fsmpb.Key](v.txn, tableKeys, indexID) == nil &&
-		lowestRow[*fsmpb.Object](v.txn, tableObjects, indexID) == nil
+	return v.Secret(SecretSeed) == nil && lowestRow(v.txn, tableKeys, indexID) == nil &&
+		lowestRow(v.txn, tableObjects, indexID) == nil
 }

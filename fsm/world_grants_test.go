@@ -159,7 +159,7 @@ func (w *world) applyCloud() bool {
 	for _, o := range objects {
 		w.try(&fsmpb.PutObject{
 			Object:  o,
-			Replace: rowByID[*fsmpb.Object](w.view().txn, tableObjects, objectKey(o)) != nil,
+			Replace: rowByID(w.view().txn, tableObjects, objectKey(o)) != nil,
 		})
 	}
 	if !w.act(update, true) && !w.act(instantiate, true) {

@@ -91,9 +91,9 @@ var builds = []build{
 			"nil || (a.GetFreeAtMs() <="},
 	}},
 	{name: "pays-for-offered", phase: faults, expected: "paid for offered key", edits: []edit{{
-		"fsm/key_spare.go", "k := lowestRow[*fsmpb.Key](w.txn, tableKeys, indexGenerated)",
-		"k := cmp.Or(lowestRow[*fsmpb.Key](w.txn, " +
-			"tableKeys, indexOffered), lowestRow[*fsmpb.Key](w.txn, tableKeys, indexGenerated))",
+		"fsm/key_spare.go", "k := lowestRow(w.txn, tableKeys, indexGenerated)",
+		"k := cmp.Or(lowestRow(w.txn, " +
+			"tableKeys, indexOffered), lowestRow(w.txn, tableKeys, indexGenerated))",
 	}}},
 	{name: "any-holder-signs", phase: faults, expected: "signed for a pod without it", edits: []edit{
 		{"fsm/key_gate.go", "case !isHeldBy(k, p):\n\t\treturn refuseSignerNotHolder", "case " +
