@@ -4304,7 +4304,7 @@ components:
         the encapsulated key (32 bytes for KEM 32, 1120 for KEM 25722), then the ciphertext. HPKE's
         `info` is a series of texts, each preceded by its length in 4 bytes, big endian. For an
         allocation they are `keysteward/v1/allocation-secrets`, cluster ID, namespace, pod and UID.
-        docs/reference/encrypted-keys.md has the other uses, the plaintexts and a test vector.
+        docs/reference/http-api.md has the other uses, the plaintexts and a test vector.
       properties:
         kem: {type: integer}
         ciphertext: {type: string, format: byte}
@@ -6632,7 +6632,7 @@ components:
       required: [code, severity, area, title, text, since, action]
       description: "Something that needs a person."
       properties:
-        code: {type: string, description: "Stable. docs/operate/monitoring.md lists the codes."}
+        code: {type: string, description: "Stable. docs/reference/items.md lists the codes."}
         severity: {$ref: "#/components/schemas/Severity"}
         area: {$ref: "#/components/schemas/Area"}
         title: {type: string, description: "A few words."}

@@ -2,7 +2,7 @@
 // them. The problems themselves are called items.
 //
 // Each kind is declared beside its rule, in api/overview/internal/checks, and make generate copies
-// it here. The tables in docs/operate/monitoring.md and the codes of the Helm chart's alerts are
+// it here. The tables in docs/reference/items.md and the codes of the Helm chart's alerts are
 // built from this list.
 package attention
 

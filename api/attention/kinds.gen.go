@@ -7,7 +7,7 @@ var (
 	AccessSpansPools = declare(Kind{
 		code: "access-spans-pools", severity: "warning", area: "keys",
 		alert: "KeystewardNeedsAttention", runbook: "by-alert",
-		when: "a rule of `--pods`, or a token for a namespace or pod, [names no pool](access.md#pods) and has access to several pools",
+		when: "a rule of `--pods`, or a token for a namespace or pod, [names no pool](../operate/access.md#pods) and has access to several pools",
 	})
 	AttestationRefused = declare(Kind{
 		code: "attestation-refused", severity: "critical", area: "keys",
@@ -68,7 +68,7 @@ var (
 	CallerCertificate = declare(Kind{
 		code: "caller-certificate", severity: "warning", area: "cluster",
 		alert: "KeystewardCertificateNotRenewed", runbook: "a-certificate-has-expired",
-		when: "a [client certificate in use](access.md#client-certificates) at the API, such as the administrator's, is in the last sixth of its life or has expired",
+		when: "a [client certificate in use](../operate/access.md#client-certificates) at the API, such as the administrator's, is in the last sixth of its life or has expired",
 	})
 	CallerSlowed = declare(Kind{
 		code: "caller-slowed", severity: "warning", area: "cluster",
@@ -128,7 +128,7 @@ var (
 	DepositsStopped = declare(Kind{
 		code: "deposits-stopped", severity: "critical", area: "deposits",
 		alert: "KeystewardNeedsAttention", runbook: "deposits-are-stopped",
-		when: "another program used the funding account, a deposit was front-run, the chain runs an [unknown fork](../validators/forks.md#later-forks), or a restore [holds payments](restores.md#resume-payments) or found no key for a transaction",
+		when: "another program used the funding account, a deposit was front-run, the chain runs an [unknown fork](../validators/forks.md#later-forks), or a restore [holds payments](../operate/restores.md#resume-payments) or found no key for a transaction",
 	})
 	DepositsWaiting = declare(Kind{
 		code: "deposits-waiting", severity: "warning", area: "deposits",
@@ -219,7 +219,7 @@ var (
 	KeyRunsElsewhere = declare(Kind{
 		code: "key-runs-elsewhere", severity: "critical", area: "keys",
 		alert: "KeystewardKeyRunsElsewhere", runbook: "a-key-runs-elsewhere",
-		when: "a key [signed outside the cluster](../validators/duties.md#keys-that-run-elsewhere), or a [restore](restores.md#decide-disputes) has paused a key that may run elsewhere",
+		when: "a key [signed outside the cluster](../validators/duties.md#keys-that-run-elsewhere), or a [restore](../operate/restores.md#decide-disputes) has paused a key that may run elsewhere",
 	})
 	KeysIdle = declare(Kind{
 		code: "keys-idle", severity: "critical", area: "keys",
@@ -250,7 +250,7 @@ var (
 	KeysWithoutPool = declare(Kind{
 		code: "keys-without-pool", severity: "warning", area: "keys",
 		alert: "KeystewardNeedsAttention", runbook: "by-alert",
-		when: "adopted keys [wait for a pool](restores.md#offered-and-adopted-keys)",
+		when: "adopted keys [wait for a pool](../operate/restores.md#offered-and-adopted-keys)",
 	})
 	KeystoresAllowed = declare(Kind{
 		code: "keystores-allowed", severity: "warning", area: "keys",
@@ -424,7 +424,7 @@ var (
 	SignInFails = declare(Kind{
 		code: "sign-in-fails", severity: "warning", area: "cluster",
 		alert: "KeystewardSignInFails", runbook: "people-cannot-sign-in",
-		when: "people cannot sign in with [OIDC](access.md#oidc) at some member, because of the provider or the configuration",
+		when: "people cannot sign in with [OIDC](../operate/access.md#oidc) at some member, because of the provider or the configuration",
 		notes: []string{
 			"Each member reads the provider's configuration every 30 seconds. Other causes are detected only when a person signs in.",
 			"An error that the provider sends through the browser raises no item, because any caller can forge it.",
@@ -441,7 +441,7 @@ var (
 	SigningFailed = declare(Kind{
 		code: "signing-failed", severity: "warning", area: "keys",
 		alert: "KeystewardNeedsAttention", runbook: "by-alert",
-		when: "the signer [refuses](#refused-signing-requests) a pod's requests for one of the reasons below",
+		when: "the signer [refuses](../operate/monitoring.md#refused-signing-requests) a pod's requests for one of the reasons below",
 		notes: []string{
 			"It is listed at once for `malformed` and `invalid`, and after 15 minutes for `not-in-share`.",
 			"It is listed after a minute for `clock-differs`, `late-request`, `unauthenticated`, `unknown-key`, `no-share`, and for limits other than `--rate-limit`.",
@@ -481,17 +481,17 @@ var (
 	TokenExpired = declare(Kind{
 		code: "token-expired", severity: "critical", area: "keys",
 		alert: "KeystewardTokenExpired", runbook: "a-token-expires",
-		when: "a validator has sent an [expired token](access.md#expiry) within 10 minutes",
+		when: "a validator has sent an [expired token](../operate/access.md#expiry) within 10 minutes",
 	})
 	TokenExpiring = declare(Kind{
 		code: "token-expiring", severity: "warning", area: "cluster",
 		alert: "KeystewardTokenEnds", runbook: "a-token-expires",
-		when: "a pod's token, or any other token in use, is in the [last sixth of its lifetime](access.md#expiry) or has expired",
+		when: "a pod's token, or any other token in use, is in the [last sixth of its lifetime](../operate/access.md#expiry) or has expired",
 	})
 	TokenReviewsFail = declare(Kind{
 		code: "token-reviews-fail", severity: "critical", area: "cluster",
 		alert: "KeystewardTokenReviewsFail", runbook: "kubernetes-does-not-review-tokens",
-		when: "most of a member's requests to Kubernetes to review [pod tokens](access.md#pods) have failed for 45 seconds",
+		when: "most of a member's requests to Kubernetes to review [pod tokens](../operate/access.md#pods) have failed for 45 seconds",
 	})
 	ValidatorSlashed = declare(Kind{
 		code: "validator-slashed", severity: "critical", area: "keys",

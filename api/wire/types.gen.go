@@ -1824,7 +1824,7 @@ type Allocation struct {
 	// the encapsulated key (32 bytes for KEM 32, 1120 for KEM 25722), then the ciphertext. HPKE's
 	// `info` is a series of texts, each preceded by its length in 4 bytes, big endian. For an
 	// allocation they are `keysteward/v1/allocation-secrets`, cluster ID, namespace, pod and UID.
-	// docs/reference/encrypted-keys.md has the other uses, the plaintexts and a test vector.
+	// docs/reference/http-api.md has the other uses, the plaintexts and a test vector.
 	Secrets Sealed `json:"secrets,omitempty,omitzero"`
 
 	// Shared Only in lists: the keys are this pod's share of a shared pool, and the fence is 0.
@@ -1943,7 +1943,7 @@ type AttentionItem struct {
 	Action string `json:"action"`
 	Area   Area   `json:"area"`
 
-	// Code Stable. docs/operate/monitoring.md lists the codes.
+	// Code Stable. docs/reference/items.md lists the codes.
 	Code string `json:"code"`
 
 	// Command A shell command for the action.
@@ -3060,7 +3060,7 @@ type ExportedKeys struct {
 	// the encapsulated key (32 bytes for KEM 32, 1120 for KEM 25722), then the ciphertext. HPKE's
 	// `info` is a series of texts, each preceded by its length in 4 bytes, big endian. For an
 	// allocation they are `keysteward/v1/allocation-secrets`, cluster ID, namespace, pod and UID.
-	// docs/reference/encrypted-keys.md has the other uses, the plaintexts and a test vector.
+	// docs/reference/http-api.md has the other uses, the plaintexts and a test vector.
 	Secrets Sealed `json:"secrets"`
 }
 
@@ -4977,7 +4977,7 @@ type SealVerified struct {
 // the encapsulated key (32 bytes for KEM 32, 1120 for KEM 25722), then the ciphertext. HPKE's
 // `info` is a series of texts, each preceded by its length in 4 bytes, big endian. For an
 // allocation they are `keysteward/v1/allocation-secrets`, cluster ID, namespace, pod and UID.
-// docs/reference/encrypted-keys.md has the other uses, the plaintexts and a test vector.
+// docs/reference/http-api.md has the other uses, the plaintexts and a test vector.
 type Sealed struct {
 	Ciphertext []byte `json:"ciphertext"`
 	Kem        int    `json:"kem"`
@@ -4995,7 +4995,7 @@ type SealedKeys struct {
 	// the encapsulated key (32 bytes for KEM 32, 1120 for KEM 25722), then the ciphertext. HPKE's
 	// `info` is a series of texts, each preceded by its length in 4 bytes, big endian. For an
 	// allocation they are `keysteward/v1/allocation-secrets`, cluster ID, namespace, pod and UID.
-	// docs/reference/encrypted-keys.md has the other uses, the plaintexts and a test vector.
+	// docs/reference/http-api.md has the other uses, the plaintexts and a test vector.
 	Sealed Sealed `json:"sealed"`
 }
 
@@ -5008,7 +5008,7 @@ type SealedSeed struct {
 	// the encapsulated key (32 bytes for KEM 32, 1120 for KEM 25722), then the ciphertext. HPKE's
 	// `info` is a series of texts, each preceded by its length in 4 bytes, big endian. For an
 	// allocation they are `keysteward/v1/allocation-secrets`, cluster ID, namespace, pod and UID.
-	// docs/reference/encrypted-keys.md has the other uses, the plaintexts and a test vector.
+	// docs/reference/http-api.md has the other uses, the plaintexts and a test vector.
 	Sealed Sealed `json:"sealed"`
 }
 

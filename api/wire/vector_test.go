@@ -53,7 +53,7 @@ func TestDocumentedVectorsDecrypt(t *testing.T) {
 		require.Equal(t, plaintext, encoded)
 	}
 
-	page, err := os.ReadFile("../../docs/reference/encrypted-keys.md")
+	page, err := os.ReadFile("../../docs/reference/http-api.md")
 	require.NoError(t, err)
 	v := vectors[0]
 	inBase64 := base64.StdEncoding.EncodeToString

@@ -25,11 +25,11 @@ var (
 	allLabels = "namespace,pod,"
 )
 
-// metrics returns the labels of all metrics in docs/operate/monitoring.md by series name. A test of
+// metrics returns the labels of all metrics in docs/reference/metrics.md by series name. A test of
 // package server compares this page with the exported metrics.
 func metrics(t *testing.T) map[string]string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "operate/monitoring.md"))
+	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "reference/metrics.md"))
 	require.NoError(t, err)
 	list := make(map[string]string)
 	for _, m := range documented.FindAllStringSubmatch(string(text), -1) {

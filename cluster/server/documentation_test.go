@@ -227,7 +227,7 @@ func TestDocumentationLinksExist(t *testing.T) {
 func TestDocumentationHasThePagesThatMessagesName(t *testing.T) {
 	t.Parallel()
 	texts := messages(t)
-	texts["released alerts"] = "docs/runbook.md docs/kubernetes.md docs/operations.md"
+	texts["released alerts"] = "docs/runbook.md"
 	page := regexp.MustCompile(`docs/[a-z/-]+\.md`)
 	for source, text := range texts {
 		for _, path := range page.FindAllString(text, -1) {

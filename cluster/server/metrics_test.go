@@ -83,10 +83,10 @@ type row struct{ kind, labels, help string }
 
 var rowOf = regexp.MustCompile("(?m)^\\| `(keysteward_[a-z0-9_]+)` \\| (\\w+) \\| ([^|]*)\\| ([^|]+) \\|$")
 
-// table returns the rows of all tables in docs/operate/monitoring.md.
+// table returns the rows of all tables in docs/reference/metrics.md.
 func table(t *testing.T) map[string]row {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "operate/monitoring.md"))
+	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "reference/metrics.md"))
 	require.NoError(t, err)
 	rows := make(map[string]row)
 	for _, m := range rowOf.FindAllStringSubmatch(string(text), -1) {

@@ -43,7 +43,7 @@ const (
 	// The field decides about payments. It returns to the backup's value, and payments wait
 	// (fsm/restore_hold.go).
 	Side_SIDE_HELD Side = 3
-	// The list keeps the entries that both states have.
+	// The list keeps the entries that both states have. A flag stays set only if both have it.
 	Side_SIDE_COMMON Side = 4
 	// The field keeps the value that allows less. For a flag, that is true.
 	Side_SIDE_STRICTER Side = 5
@@ -15539,6 +15539,9 @@ type LogicalCloud struct {
 	KeepNamespace bool `protobuf:"varint,15,opt,name=keep_namespace,json=keepNamespace,proto3" json:"keep_namespace,omitempty"`
 	// A PutObject without this message keeps the identities of the users that stay.
 	Identities *Identities `protobuf:"bytes,16,opt,name=identities,proto3" json:"identities,omitempty"`
+	// Every removal of the cloud may delete its namespace even if that has volume claims. The API
+	// spells this as keepNamespace: false. It holds at once, but keep_namespace takes precedence.
+	DeleteNamespace bool `protobuf:"varint,31,opt,name=delete_namespace,json=deleteNamespace,proto3" json:"delete_namespace,omitempty"`
 	// The state machine sets the remaining fields.
 	State CloudState `protobuf:"varint,20,opt,name=state,proto3,enum=keysteward.fsm.v1.CloudState" json:"state,omitempty"`
 	// The generation grows with instantiate and rotate-key, and is unique among all clouds. It is 0
@@ -15701,6 +15704,13 @@ func (x *LogicalCloud) GetIdentities() *Identities {
 		return x.Identities
 	}
 	return nil
+}
+
+func (x *LogicalCloud) GetDeleteNamespace() bool {
+	if x != nil {
+		return x.DeleteNamespace
+	}
+	return false
 }
 
 func (x *LogicalCloud) GetState() CloudState {
@@ -17337,9 +17347,11 @@ type Certificate struct {
 	RejectedWallMs int64  `protobuf:"varint,43,opt,name=rejected_wall_ms,json=rejectedWallMs,proto3" json:"rejected_wall_ms,omitempty"`
 	// The remarks name parts of the applied plan that have no effect in the cluster, or objects that
 	// a removal left there.
-	Remarks       []string `protobuf:"bytes,44,rep,name=remarks,proto3" json:"remarks,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Remarks []string `protobuf:"bytes,44,rep,name=remarks,proto3" json:"remarks,omitempty"`
+	// This removal may delete the namespace even if that has volume claims.
+	DeleteNamespace bool `protobuf:"varint,48,opt,name=delete_namespace,json=deleteNamespace,proto3" json:"delete_namespace,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Certificate) Reset() {
@@ -17561,6 +17573,13 @@ func (x *Certificate) GetRemarks() []string {
 	return nil
 }
 
+func (x *Certificate) GetDeleteNamespace() bool {
+	if x != nil {
+		return x.DeleteNamespace
+	}
+	return false
+}
+
 // PutObject creates an object, or replaces the fields that an operator sets. Its value is
 // the stored Object.
 type PutObject struct {
@@ -17675,6 +17694,9 @@ type ActOnCloud struct {
 	Project string                 `protobuf:"bytes,1,opt,name=project,proto3" json:"project,omitempty"`
 	Cloud   string                 `protobuf:"bytes,2,opt,name=cloud,proto3" json:"cloud,omitempty"`
 	Action  ActOnCloud_Action      `protobuf:"varint,3,opt,name=action,proto3,enum=keysteward.fsm.v1.ActOnCloud_Action" json:"action,omitempty"`
+	// Volume claims do not keep the namespace in the Kubernetes clusters that the cloud is leaving
+	// after this action.
+	DeleteNamespace bool `protobuf:"varint,10,opt,name=delete_namespace,json=deleteNamespace,proto3" json:"delete_namespace,omitempty"`
 	// A key for the generation that the action begins. The proposer created it before that number was
 	// certain, so it is discarded if its generation is wrong.
 	Key *InstallCloudKey `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`
@@ -17736,6 +17758,13 @@ func (x *ActOnCloud) GetAction() ActOnCloud_Action {
 		return x.Action
 	}
 	return ActOnCloud_ACTION_UNSPECIFIED
+}
+
+func (x *ActOnCloud) GetDeleteNamespace() bool {
+	if x != nil {
+		return x.DeleteNamespace
+	}
+	return false
 }
 
 func (x *ActOnCloud) GetKey() *InstallCloudKey {
@@ -19777,7 +19806,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\bprovider\x18\x01 \x01(\tR\bprovider\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x128\n" +
 	"\x06health\x18\x03 \x01(\v2 .keysteward.fsm.v1.ClusterHealthR\x06health\x12J\n" +
-	"\x0fuser_credential\x18\x04 \x01(\x0e2!.keysteward.fsm.v1.UserCredentialR\x0euserCredential\"\xfe\f\n" +
+	"\x0fuser_credential\x18\x04 \x01(\x0e2!.keysteward.fsm.v1.UserCredentialR\x0euserCredential\"\xb3\r\n" +
 	"\fLogicalCloud\x12\x1e\n" +
 	"\aproject\x18\x01 \x01(\tB\x04\x88\xb5\x18\tR\aproject\x12=\n" +
 	"\bmetadata\x18\x02 \x01(\v2\x1b.keysteward.fsm.v1.MetadataB\x04\x88\xb5\x18\tR\bmetadata\x12\"\n" +
@@ -19797,7 +19826,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x0ekeep_namespace\x18\x0f \x01(\bB\b\x80\xb5\x18\b\x88\xb5\x18\x05R\rkeepNamespace\x12G\n" +
 	"\n" +
 	"identities\x18\x10 \x01(\v2\x1d.keysteward.fsm.v1.IdentitiesB\b\x80\xb5\x18\b\x88\xb5\x18\tR\n" +
-	"identities\x129\n" +
+	"identities\x123\n" +
+	"\x10delete_namespace\x18\x1f \x01(\bB\b\x80\xb5\x18\x0e\x88\xb5\x18\x04R\x0fdeleteNamespace\x129\n" +
 	"\x05state\x18\x14 \x01(\x0e2\x1d.keysteward.fsm.v1.CloudStateB\x04\x88\xb5\x18\x05R\x05state\x12$\n" +
 	"\n" +
 	"generation\x18\x15 \x01(\x04B\x04\x88\xb5\x18\tR\n" +
@@ -19970,7 +20000,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x04host\x18\x03 \x01(\tB\x04\x88\xb5\x18\x02R\x04host\x12\x18\n" +
 	"\x04port\x18\x04 \x01(\x03B\x04\x88\xb5\x18\x02R\x04port\x12\x18\n" +
 	"\x04type\x18\x05 \x01(\tB\x04\x88\xb5\x18\x02R\x04type\x12 \n" +
-	"\bpriority\x18\x06 \x01(\x03B\x04\x88\xb5\x18\x02R\bpriority\"\xd9\x06\n" +
+	"\bpriority\x18\x06 \x01(\x03B\x04\x88\xb5\x18\x02R\bpriority\"\x84\a\n" +
 	"\vCertificate\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x14\n" +
 	"\x05cloud\x18\x02 \x01(\tR\x05cloud\x12\x1c\n" +
@@ -20002,18 +20032,21 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x10account_revision\x18) \x01(\x04R\x0faccountRevision\x12'\n" +
 	"\x0frejected_serial\x18* \x01(\tR\x0erejectedSerial\x12(\n" +
 	"\x10rejected_wall_ms\x18+ \x01(\x03R\x0erejectedWallMs\x12\x18\n" +
-	"\aremarks\x18, \x03(\tR\aremarks\"\xad\x01\n" +
+	"\aremarks\x18, \x03(\tR\aremarks\x12)\n" +
+	"\x10delete_namespace\x180 \x01(\bR\x0fdeleteNamespace\"\xad\x01\n" +
 	"\tPutObject\x121\n" +
 	"\x06object\x18\x01 \x01(\v2\x19.keysteward.fsm.v1.ObjectR\x06object\x12\x18\n" +
 	"\areplace\x18\x02 \x01(\bR\areplace\x12S\n" +
 	"\x10namespace_choice\x18\x03 \x01(\x0e2\".keysteward.fsm.v1.NamespaceChoiceB\x04\x80\xb5\x18\x0eR\x0fnamespaceChoice\"A\n" +
 	"\fDeleteObject\x121\n" +
-	"\x06object\x18\x01 \x01(\v2\x19.keysteward.fsm.v1.ObjectR\x06object\"\xf5\x03\n" +
+	"\x06object\x18\x01 \x01(\v2\x19.keysteward.fsm.v1.ObjectR\x06object\"\xa6\x04\n" +
 	"\n" +
 	"ActOnCloud\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x14\n" +
 	"\x05cloud\x18\x02 \x01(\tR\x05cloud\x12<\n" +
-	"\x06action\x18\x03 \x01(\x0e2$.keysteward.fsm.v1.ActOnCloud.ActionR\x06action\x124\n" +
+	"\x06action\x18\x03 \x01(\x0e2$.keysteward.fsm.v1.ActOnCloud.ActionR\x06action\x12/\n" +
+	"\x10delete_namespace\x18\n" +
+	" \x01(\bB\x04\x80\xb5\x18\x0eR\x0fdeleteNamespace\x124\n" +
 	"\x03key\x18\x04 \x01(\v2\".keysteward.fsm.v1.InstallCloudKeyR\x03key\x12+\n" +
 	"\x0ekeep_namespace\x18\x05 \x01(\bB\x04\x80\xb5\x18\bR\rkeepNamespace\x12S\n" +
 	"\x10namespace_choice\x18\x06 \x01(\x0e2\".keysteward.fsm.v1.NamespaceChoiceB\x04\x80\xb5\x18\x0eR\x0fnamespaceChoice\x12/\n" +

@@ -27,7 +27,7 @@ func attentionTable(subject string, area wire.Area) string {
 	})
 	var table, notes strings.Builder
 	fmt.Fprintf(&table,
-		"\n### Items about %s\n\n| code | severity | listed when | alert |\n| --- | --- | --- | --- |\n", subject)
+		"\n## Items about %s\n\n| code | severity | listed when | alert |\n| --- | --- | --- | --- |\n", subject)
 	for _, k := range kinds {
 		fmt.Fprintf(&table, "| [`%s`](../runbook.md#%s) | %s | %s | %s |\n",
 			k.Code(), k.Runbook(), k.Severity(), k.When(), cmp.Or(k.Alert(), "none"))

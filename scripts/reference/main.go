@@ -4,7 +4,8 @@
 //
 //	go run ./scripts/reference configuration FILE
 //	go run ./scripts/reference commands FILE
-//	go run ./scripts/reference monitoring PAGE FILE    a copy of PAGE with current tables
+//	go run ./scripts/reference items PAGE FILE         a copy of PAGE with current tables
+//	go run ./scripts/reference reasons PAGE FILE       likewise
 //	go run ./scripts/reference alerts FILE
 //	go run ./scripts/reference roles DOCUMENT FILE     a copy of DOCUMENT with current lists after
 //	                                                   "Roles:"
@@ -40,8 +41,10 @@ func run(args []string) error {
 		return write(args[1], configuration(server.FlagGroups()))
 	case len(args) == 2 && args[0] == "commands":
 		return write(args[1], commandPage(program()))
-	case len(args) == 3 && args[0] == "monitoring":
-		return rewrite(args[1], args[2], withMonitoringTables)
+	case len(args) == 3 && args[0] == "items":
+		return rewrite(args[1], args[2], withItemTables)
+	case len(args) == 3 && args[0] == "reasons":
+		return rewrite(args[1], args[2], withReasonTable)
 	case len(args) == 2 && args[0] == "alerts":
 		return write(args[1], alertCodes())
 	case len(args) == 3 && args[0] == "roles":
@@ -56,7 +59,7 @@ func run(args []string) error {
 			completions(program(), filepath.Join(args[1], "usr/share")),
 		)
 	}
-	return errors.New("usage: reference configuration FILE | commands FILE | monitoring PAGE FILE | " +
+	return errors.New("usage: reference configuration FILE | commands FILE | items PAGE FILE | reasons PAGE FILE | " +
 		"alerts FILE | roles DOCUMENT FILE | share FOLDER SECONDS")
 }
 

@@ -7,12 +7,13 @@ import (
 	"github.com/keysteward/keysteward/fsm/signerreason"
 )
 
-// withMonitoringTables returns docs/operate/monitoring.md with current tables.
-func withMonitoringTables(page string) (string, error) {
-	page, err := withSection(page, "api/attention", attentionTables())
-	if err != nil {
-		return "", err
-	}
+// withItemTables returns docs/reference/items.md with current tables.
+func withItemTables(page string) (string, error) {
+	return withSection(page, "api/attention", attentionTables())
+}
+
+// withReasonTable returns docs/operate/monitoring.md with a current table of the signer's reasons.
+func withReasonTable(page string) (string, error) {
 	return withSection(page, "fsm/signerreason", reasonTable())
 }
 

@@ -22,10 +22,11 @@ func requireCurrent(t *testing.T, path string, update func(string) (string, erro
 
 func TestManualListsEveryItemAndReason(t *testing.T) {
 	t.Parallel()
-	page := requireCurrent(t, "docs/operate/monitoring.md", withMonitoringTables)
+	page := requireCurrent(t, "docs/reference/items.md", withItemTables)
 	for _, k := range attention.All() {
 		require.Contains(t, page, "| [`"+k.Code()+"`](../runbook.md#"+k.Runbook()+") | "+string(k.Severity()))
 	}
+	page = requireCurrent(t, "docs/operate/monitoring.md", withReasonTable)
 	require.Contains(t, page, "| `slashable` | yes |")
 	require.Contains(t, page, "| `unknown-key` | no |")
 	require.Contains(t, page, "| `unavailable` | no |")
@@ -40,6 +41,6 @@ func TestChartHasTheCodesOfEachAlert(t *testing.T) {
 
 func TestPageWithoutMarkersIsRefused(t *testing.T) {
 	t.Parallel()
-	_, err := withMonitoringTables("# Monitoring\n")
+	_, err := withReasonTable("# Monitoring\n")
 	require.ErrorContains(t, err, "lacks the line")
 }

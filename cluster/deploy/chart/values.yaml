@@ -135,7 +135,7 @@ network:
 # URL of a beacon node, or a list of URLs for failover and signer.confirmAttestations. With it,
 # duties are read from the chain, and exited validators are retired.
 beaconApi: ""
-# Secret with the credentials of hosted beacon nodes (docs/validators/outside-services.md).
+# Secret with the credentials of hosted beacon nodes (docs/validators/deposits.md).
 # beaconApi lists the same nodes without them.
 beaconApiSecret:
   name: ""

@@ -50,6 +50,7 @@ func playSteps(ctx context.Context, keys int, life func(keyCommands) []keyStep) 
 	}
 	for _, step := range life(k) {
 		commands := step.commands()
+		// A short step can end before the next collection, so the figures overstate the growth.
 		runtime.GC()
 		before := ownProcessorTime()
 		if err := k.send(ctx, commands...); err != nil {

@@ -70,6 +70,7 @@ func manualClients(t *testing.T) map[string]manualClient {
 	for _, m := range fencedCode.FindAllStringSubmatch(page, -1) {
 		quotes[m[1]] = append(quotes[m[1]], m[2])
 	}
+	delete(quotes, "text") // The test vector, which package wire checks.
 	require.Len(t, quotes, 2, "the page has a client that is not tested")
 	require.Len(t, quotes["python"], 1)
 	require.Len(t, quotes["go"], 2)

@@ -14,8 +14,8 @@ import (
 var AccessSpansPools = &Kind{
 	Code: "access-spans-pools", Severity: warning, Area: wire.AreaKeys,
 	Alert: generalAlert, Runbook: remedyTable,
-	When: "a rule of `--pods`, or a token for a namespace or pod, [names no pool](access.md#pods) and has access " +
-		"to several pools",
+	When: "a rule of `--pods`, or a token for a namespace or pod, [names no pool](../operate/access.md#pods) " +
+		"and has access to several pools",
 }
 
 var broadGrants = Check{Kinds: []*Kind{AccessSpansPools}, Find: broadGrantItems}

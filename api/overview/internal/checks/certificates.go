@@ -19,7 +19,7 @@ var (
 	CallerCertificate = &Kind{
 		Code: "caller-certificate", Severity: warning, Area: wire.AreaCluster,
 		Alert: "KeystewardCertificateNotRenewed", Runbook: "a-certificate-has-expired",
-		When: "a [client certificate in use](access.md#client-certificates) at the API, " +
+		When: "a [client certificate in use](../operate/access.md#client-certificates) at the API, " +
 			"such as the administrator's, is in the last sixth of its life or has expired",
 	}
 	ClientCertificate = &Kind{

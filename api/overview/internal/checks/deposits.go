@@ -24,7 +24,7 @@ var (
 		Alert: generalAlert, Runbook: "deposits-are-stopped",
 		When: "another program used the funding account, a deposit was front-run, " +
 			"the chain runs an [unknown fork](../validators/forks.md#later-forks), " +
-			"or a restore [holds payments](restores.md#resume-payments) or found no key for a transaction",
+			"or a restore [holds payments](../operate/restores.md#resume-payments) or found no key for a transaction",
 	}
 	SeedMissing = &Kind{
 		Code: "seed-missing", Severity: warning, Area: wire.AreaDeposits,

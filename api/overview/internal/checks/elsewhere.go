@@ -17,7 +17,7 @@ var KeyRunsElsewhere = &Kind{
 	Code: "key-runs-elsewhere", Severity: critical, Area: wire.AreaKeys,
 	Alert: "KeystewardKeyRunsElsewhere", Runbook: "a-key-runs-elsewhere",
 	When: "a key [signed outside the cluster](../validators/duties.md#keys-that-run-elsewhere), or a " +
-		"[restore](restores.md#decide-disputes) has paused a key that may run elsewhere",
+		"[restore](../operate/restores.md#decide-disputes) has paused a key that may run elsewhere",
 }
 
 var unpausedElsewhere = Check{Kinds: []*Kind{KeyRunsElsewhere}, Find: unpausedElsewhereItems}

@@ -19,7 +19,7 @@ var (
 	KeysWithoutPool = &Kind{
 		Code: "keys-without-pool", Severity: warning, Area: wire.AreaKeys,
 		Alert: generalAlert, Runbook: remedyTable,
-		When: "adopted keys [wait for a pool](restores.md#offered-and-adopted-keys)",
+		When: "adopted keys [wait for a pool](../operate/restores.md#offered-and-adopted-keys)",
 	}
 	RetiredKeyDeposited = &Kind{
 		Code: "retired-key-deposited", Severity: critical, Area: wire.AreaKeys,

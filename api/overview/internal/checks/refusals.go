@@ -23,7 +23,8 @@ var (
 	SigningFailed = &Kind{
 		Code: "signing-failed", Severity: warning, Area: wire.AreaKeys,
 		Alert: generalAlert, Runbook: remedyTable,
-		When: "the signer [refuses](#refused-signing-requests) a pod's requests for one of the reasons below",
+		When: "the signer [refuses](../operate/monitoring.md#refused-signing-requests) " +
+			"a pod's requests for one of the reasons below",
 		Notes: []string{
 			"It is listed at once for `malformed` and `invalid`, and after 15 minutes for `not-in-share`.",
 			"It is listed after a minute for `clock-differs`, `late-request`, `unauthenticated`, " +

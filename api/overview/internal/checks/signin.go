@@ -14,7 +14,7 @@ import (
 var SignInFails = &Kind{
 	Code: "sign-in-fails", Severity: warning, Area: wire.AreaCluster,
 	Alert: "KeystewardSignInFails", Runbook: "people-cannot-sign-in",
-	When: "people cannot sign in with [OIDC](access.md#oidc) at some member, " +
+	When: "people cannot sign in with [OIDC](../operate/access.md#oidc) at some member, " +
 		"because of the provider or the configuration",
 	Notes: []string{
 		"Each member reads the provider's configuration every 30 seconds. " +

@@ -15,7 +15,7 @@ var TokenReviewsFail = &Kind{
 	Code: "token-reviews-fail", Severity: critical, Area: wire.AreaCluster,
 	Alert: "KeystewardTokenReviewsFail", Runbook: "kubernetes-does-not-review-tokens",
 	When: "most of a member's requests " +
-		"to Kubernetes to review [pod tokens](access.md#pods) have failed for 45 seconds",
+		"to Kubernetes to review [pod tokens](../operate/access.md#pods) have failed for 45 seconds",
 }
 
 // reviewGrace lets an API server restart without raising an item.

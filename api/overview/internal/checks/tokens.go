@@ -18,13 +18,13 @@ var (
 	TokenExpiring = &Kind{
 		Code: "token-expiring", Severity: warning, Area: wire.AreaCluster,
 		Alert: "KeystewardTokenEnds", Runbook: "a-token-expires",
-		When: "a pod's token, or any other token in use, is in the [last sixth of its lifetime](access.md#expiry) " +
-			"or has expired",
+		When: "a pod's token, or any other token in use, is in the " +
+			"[last sixth of its lifetime](../operate/access.md#expiry) or has expired",
 	}
 	TokenExpired = &Kind{
 		Code: "token-expired", Severity: critical, Area: wire.AreaKeys, LosesDuties: true,
 		Alert: "KeystewardTokenExpired", Runbook: "a-token-expires",
-		When: "a validator has sent an [expired token](access.md#expiry) within 10 minutes",
+		When: "a validator has sent an [expired token](../operate/access.md#expiry) within 10 minutes",
 	}
 )
 

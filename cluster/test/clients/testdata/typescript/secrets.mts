@@ -1,4 +1,4 @@
-// Decrypts validator keys as docs/reference/encrypted-keys.md describes.
+// Decrypts validator keys as docs/reference/http-api.md describes.
 import assert from "node:assert/strict";
 import {Aes256Gcm, CipherSuite, DhkemX25519HkdfSha256, HkdfSha256} from "@hpke/core";
 import {XWing} from "@hpke/hybridkem-x-wing";
