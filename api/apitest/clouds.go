@@ -46,11 +46,6 @@ func (s CloudSecrets) PutProvider(
 	return o, err
 }
 
-// NextKey returns nil. Tests install keys with [State.InstallCloudKey] instead.
-func (CloudSecrets) NextKey(string, string, fsmpb.ActOnCloud_Action) *fsmpb.InstallCloudKey {
-	return nil
-}
-
 // CloudKey returns the private key of a cloud.
 func (CloudSecrets) CloudKey(_ context.Context, cloud *fsmpb.LogicalCloud) ([]byte, error) {
 	if cloud.GetKey() == nil {

@@ -27,12 +27,10 @@ func (s *Service) actionHandler(action fsmpb.ActOnCloud_Action) handler {
 		})
 		if err == nil && unaffected == nil {
 			err = s.proposeAction(c, &fsmpb.ActOnCloud{
-				Project:       names[0],
-				Cloud:         names[1],
-				Action:        action,
-				KeepNamespace: removal.Keep,
-				Key:           s.secrets.NextKey(names[0], names[1], action),
-
+				Project:         names[0],
+				Cloud:           names[1],
+				Action:          action,
+				KeepNamespace:   removal.Keep,
 				DeleteNamespace: removal.Delete,
 			})
 		}

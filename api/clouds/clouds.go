@@ -37,10 +37,6 @@ type Secrets interface {
 	PutProvider(
 		ctx context.Context, put *fsmpb.PutObject, config []byte, caller *fsmpb.Caller, requestID string,
 	) (*fsmpb.Object, error)
-	// NextKey generates the cloud's next private key if the action starts a new generation of the
-	// cloud. This lets one log entry contain both the action and the key. If NextKey returns nil,
-	// the leader's controller generates the key later.
-	NextKey(project, cloud string, action fsmpb.ActOnCloud_Action) *fsmpb.InstallCloudKey
 	// CloudKey decrypts the private key of a cloud (PKCS#8, DER). The caller must zero the key
 	// after use.
 	CloudKey(ctx context.Context, cloud *fsmpb.LogicalCloud) ([]byte, error)

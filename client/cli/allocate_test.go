@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/client/cli/internal/keys"
+	"github.com/keysteward/keysteward/client/cli/internal/keyfolder"
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/node/format"
@@ -43,7 +43,7 @@ func allocateArgs(dir, pod, keys, layout string, more ...string) []string {
 
 func TestAllocateWritesKeystoresInEveryLayout(t *testing.T) {
 	t.Parallel()
-	for _, layout := range keys.LayoutNames() {
+	for _, layout := range keyfolder.LayoutNames() {
 		t.Run(layout, func(t *testing.T) {
 			t.Parallel()
 			// each costs a tenth of a second, and many times that under the race detector
@@ -230,7 +230,7 @@ func TestReplacedPodUsesItsVolume(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, keystore.PodUIDFile), []byte("1\ndefault/a\n"), 0o600))
 	got := at(cluster).run(t, allocateArgs(dir, "a", "1", "teku", "--pod-uid", "2")...)
 	require.Zero(t, got.code, got.err)
-	require.Equal(t, "2\ndefault/a\nb3f0c1de-test 1\n", files(t, dir)["/"+keys.ClaimFile])
+	require.Equal(t, "2\ndefault/a\nb3f0c1de-test 1\n", files(t, dir)["/"+keyfolder.ClaimFile])
 	require.Equal(t, "2\n", files(t, dir)["/"+keystore.PodUIDFile])
 }
 
@@ -240,10 +240,10 @@ func TestClaimOfReleasedVersionStays(t *testing.T) {
 	const released = "1\ndefault/a\ncluster 7\n"
 	require.NoError(t, os.WriteFile(filepath.Join(dir, keystore.PodUIDFile), []byte(released), 0o600))
 	for range 2 {
-		folder, err := keys.ClaimFolder(dir, "default", "a", "")
+		folder, err := keyfolder.Claim(dir, "default", "a", "")
 		require.NoError(t, err)
 		require.Equal(t, []any{"1", "cluster", int64(7)}, []any{folder.PodUID, folder.Cluster, folder.Fence})
-		require.Equal(t, map[string]string{"/" + keystore.PodUIDFile: "1\n", "/" + keys.ClaimFile: released},
+		require.Equal(t, map[string]string{"/" + keystore.PodUIDFile: "1\n", "/" + keyfolder.ClaimFile: released},
 			files(t, dir))
 		require.NoError(t, os.Remove(filepath.Join(dir, keystore.PodUIDFile)),
 			"as after a run that was killed before it wrote the copy")
@@ -269,9 +269,9 @@ func TestConcurrentClaimsUseOneUID(t *testing.T) {
 	uids := make(chan string, 8)
 	for range cap(uids) {
 		go func() {
-			folder, err := keys.ClaimFolder(dir, "default", "a", "")
+			folder, err := keyfolder.Claim(dir, "default", "a", "")
 			if err != nil {
-				folder = &keys.Claimed{PodUID: err.Error()}
+				folder = &keyfolder.Claimed{PodUID: err.Error()}
 			}
 			uids <- folder.PodUID
 		}()

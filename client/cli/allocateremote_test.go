@@ -9,13 +9,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/client/cli/internal/keys"
+	"github.com/keysteward/keysteward/client/cli/internal/keyfolder"
 	"github.com/keysteward/keysteward/client/clienttest"
 )
 
 func TestAllocateToRemoteSigner(t *testing.T) {
 	t.Parallel()
-	for _, layout := range keys.LayoutNames() {
+	for _, layout := range keyfolder.LayoutNames() {
 		t.Run(layout, func(t *testing.T) {
 			t.Parallel()
 			cluster := clienttest.Start(t, 1)

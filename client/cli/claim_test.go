@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/client/cli/internal/keys"
+	"github.com/keysteward/keysteward/client/cli/internal/keyfolder"
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/client/keystore"
 )
@@ -131,7 +131,7 @@ func TestRejectedAllocationRemovesClaim(t *testing.T) {
 				require.Equal(t, ExitFailure, got.code, got.err)
 				require.Equal(t, map[string]string{
 					"/" + keystore.PodUIDFile: "1\n",
-					"/" + keys.ClaimFile:      "1\ndefault/a\n",
+					"/" + keyfolder.ClaimFile: "1\ndefault/a\n",
 				}, files(t, ours))
 			}
 		}
@@ -177,12 +177,12 @@ func TestRejectionAfterUncertainAttemptKeepsUID(t *testing.T) {
 func TestUndoKeepsClaimOfOtherRun(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	mine, err := keys.ClaimFolder(dir, "default", "a", "1")
+	mine, err := keyfolder.Claim(dir, "default", "a", "1")
 	require.NoError(t, err)
-	_, err = keys.ClaimFolder(dir, "default", "a", "2")
+	_, err = keyfolder.Claim(dir, "default", "a", "2")
 	require.NoError(t, err)
 	mine.Undo()
-	require.Equal(t, "2\ndefault/a\n", files(t, dir)["/"+keys.ClaimFile])
+	require.Equal(t, "2\ndefault/a\n", files(t, dir)["/"+keyfolder.ClaimFile])
 }
 
 func TestExistingKeystoresKeepKDFAndPassword(t *testing.T) {

@@ -16,24 +16,26 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/cli/internal/admin"
 	"github.com/keysteward/keysteward/client/cli/internal/clouds"
+	"github.com/keysteward/keysteward/client/cli/internal/keyarg"
 	"github.com/keysteward/keysteward/client/cli/internal/keys"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/cli/internal/pods"
 )
 
 // completers has the function that lists the candidates for each subject. A subject is the kind of
 // object that an argument or flag refers to, spelled like its placeholder in a usage line.
 var completers = map[string]kit.Completer{
-	"PUBLICKEY": keys.KeyCandidates,
+	"PUBLICKEY": keyarg.Candidates,
 	"TOKEN":     admin.TokenCandidates,
 	"NODE":      admin.MemberCandidates,
 	"KEK":       admin.KEKCandidates,
-	"NAMESPACE": keys.PodCandidates(func(a wire.Allocation, _ kit.CommandLine) (string, bool) {
+	"NAMESPACE": pods.Candidates(func(a wire.Allocation, _ kit.CommandLine) (string, bool) {
 		return a.Namespace, true
 	}),
-	"POD": keys.PodCandidates(func(a wire.Allocation, l kit.CommandLine) (string, bool) {
+	"POD": pods.Candidates(func(a wire.Allocation, l kit.CommandLine) (string, bool) {
 		return a.Pod, l.Allows("NAMESPACE", a.Namespace)
 	}),
-	"UID": keys.PodCandidates(func(a wire.Allocation, l kit.CommandLine) (string, bool) {
+	"UID": pods.Candidates(func(a wire.Allocation, l kit.CommandLine) (string, bool) {
 		return a.PodUID, l.Allows("NAMESPACE", a.Namespace) && l.Names["POD"] == a.Pod
 	}),
 	"POOL":       keys.PoolCandidates,

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/client/cli/internal/keys"
+	"github.com/keysteward/keysteward/client/cli/internal/stakes"
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -64,7 +64,7 @@ func TestKeysExitPrintsTheSignedMessage(t *testing.T) {
 	got := at(cluster).run(t, "keys", "exit", key, "--print", "--yes")
 	require.Zero(t, got.code, got.err)
 	require.Empty(t, cluster.Beacon.Submitted())
-	var signed keys.SignedExit
+	var signed stakes.SignedExit
 	require.NoError(t, json.Unmarshal([]byte(got.out), &signed))
 	require.Equal(t, int64(7), signed.Message.ValidatorIndex)
 	require.Contains(t, got.out, `"validator_index":"7"`, "numbers are strings")

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/client/cli/internal/keys"
+	"github.com/keysteward/keysteward/client/cli/internal/transfer"
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/node/ethereum/signinghistory"
@@ -44,7 +44,7 @@ func TestExportWritesKeystoresAndHistory(t *testing.T) {
 			require.NoError(t, err)
 			require.Len(t, entries, 1)
 			require.Equal(t, cluster.Key(0).Bytes(), entries[0].Secret.Bytes())
-			data, err := os.ReadFile(filepath.Join(out, keys.HistoryFileName(layout)))
+			data, err := os.ReadFile(filepath.Join(out, transfer.HistoryFileName(layout)))
 			require.NoError(t, err)
 			history, err := signinghistory.Decode(data)
 			require.NoError(t, err)

@@ -10,8 +10,10 @@ import (
 
 	"github.com/keysteward/keysteward/client/cli/internal/admin"
 	"github.com/keysteward/keysteward/client/cli/internal/clouds"
+	"github.com/keysteward/keysteward/client/cli/internal/deposits"
 	"github.com/keysteward/keysteward/client/cli/internal/keys"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/cli/internal/pods"
 )
 
 // getCommand offers the list and show commands in kubectl's word order, such as "get keys" for
@@ -22,7 +24,7 @@ func getCommand(a *kit.App) *cobra.Command {
 	get.Long = "List the objects of a kind, or show one as KIND NAME or KIND/NAME. KIND can be\nsingular or plural."
 	get.Example = "  keysteward get keys\n" +
 		"  keysteward get pod staking/validator-0\n  keysteward get cloud shop/web -o yaml"
-	return withKinds(a, get, keys.PodsCommand(a))
+	return withKinds(a, get, pods.Command(a))
 }
 
 // describeCommand returns "describe", which shows more than "get" for pods, keys and pools. It
@@ -34,7 +36,7 @@ func describeCommand(a *kit.App) *cobra.Command {
 		"health and its latest epochs. This command takes the same kinds and flags as\n" +
 		"keysteward get."
 	describe.Example = "  keysteward describe pod staking/validator-0\n  keysteward describe key index:1234"
-	return withKinds(a, describe, keys.DescribePodCommand(a))
+	return withKinds(a, describe, pods.DescribeCommand(a))
 }
 
 // withKinds gives a verb a subcommand for each kind of object.
@@ -51,8 +53,8 @@ func withKinds(a *kit.App, verb, pods *cobra.Command) *cobra.Command {
 		verb.AddCommand(plural, hidden)
 	}
 	add("pod", pods, "assignments", "assignment", "po")
-	add("key", listOrShow(keys.KeysCommand(a), "show"))
-	add("deposit", listOrShow(keys.DepositsCommand(a), "show"))
+	add("key", listOrShow(keys.Command(a), "show"))
+	add("deposit", listOrShow(deposits.Command(a), "show"))
 	add("pool", listOrShow(keys.PoolsCommand(a), "get"))
 	add("member", mustFindCommand(admin.ClusterCommand(a), "status"), "nodes", "node")
 	add("event", admin.EventsCommand(a), "ev", "activity")

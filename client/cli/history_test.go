@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/client/cli/internal/keys"
+	"github.com/keysteward/keysteward/client/cli/internal/transfer"
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/node/ethereum/signinghistory"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -72,7 +72,7 @@ func TestSigningHistoryExportAndImport(t *testing.T) {
 	got = sh.run(t, "keys", "history", "import", writeFile(t, text), "-o", "json")
 	require.Equal(t, ExitFailure, got.code, "unknown keys are reported, the others imported")
 	require.Contains(t, got.err, "slashing protection of 1 of 2 keys not imported")
-	var report keys.HistoryReport
+	var report transfer.HistoryReport
 	require.NoError(t, json.Unmarshal([]byte(got.out), &report))
 	require.Equal(t, map[string]int{"imported": 1, "unknown": 1}, report.Counts)
 	require.Equal(t, []wire.ImportedHistory{
@@ -141,7 +141,7 @@ func TestKeysImportWithSlashingProtection(t *testing.T) {
 	report, got := sh.report(t, dir.path, "--password-file", passwordFile(t))
 	require.Zero(t, got.code, got.err)
 	require.Equal(t, []string{"from-old-client.json: skipped", "key.json: imported"}, results(report, dir.path))
-	require.Equal(t, []keys.ImportedProtection{{
+	require.Equal(t, []transfer.ImportedProtection{{
 		File: filepath.Join(dir.path, "from-old-client.json"),
 		Keys: []wire.ImportedHistory{{Pubkey: key.PublicKey().String(), Result: wire.HistoryResultImported}},
 	}}, report.SlashingProtection, "only about keys of the folder")

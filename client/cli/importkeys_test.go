@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/client/cli/internal/keys"
+	"github.com/keysteward/keysteward/client/cli/internal/transfer"
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -59,16 +59,16 @@ func (f folder) put(name string, text []byte) {
 func passwordFile(t *testing.T) string { t.Helper(); return writeFile(t, "correct horse\n") }
 
 // report runs keys import with JSON output.
-func (s shell) report(t *testing.T, args ...string) (keys.ImportReport, said) {
+func (s shell) report(t *testing.T, args ...string) (transfer.ImportReport, said) {
 	t.Helper()
 	got := s.run(t, append([]string{"keys", "import", "-o", "json"}, args...)...)
-	var report keys.ImportReport
+	var report transfer.ImportReport
 	require.NoError(t, json.Unmarshal([]byte(got.out), &report), got.err)
 	return report, got
 }
 
 // results returns the report's rows as "file result".
-func results(r keys.ImportReport, folder string) []string {
+func results(r transfer.ImportReport, folder string) []string {
 	var list []string
 	for _, row := range r.Keys {
 		name, _ := filepath.Rel(folder, row.File)

@@ -21,8 +21,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
-	keycommands "github.com/keysteward/keysteward/client/cli/internal/keys"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/cli/internal/transfer"
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -64,7 +64,7 @@ func importSetup(t *testing.T, n byte) (*clienttest.Cluster, folder, []validator
 func TestImportWithoutKeysFails(t *testing.T) {
 	t.Parallel()
 	cluster, dir, _ := importSetup(t, 0)
-	for i := range keycommands.MaxSkippedRows + 1 {
+	for i := range transfer.MaxSkippedRows + 1 {
 		dir.put(fmt.Sprintf("deposit_data-%d.json", i), []byte("[]"))
 	}
 	got := at(cluster).run(t, "keys", "import", dir.path)
@@ -102,14 +102,14 @@ func TestImportOfKeysThatMayRunElsewhere(t *testing.T) {
 	require.Equal(t, ExitFailure, got.code)
 	for _, want := range []string{
 		"imported 1, refused 2", "1 key disabled",
-		"1 key without slashing protection", keycommands.ReasonShare, "remote signer",
+		"1 key without slashing protection", transfer.ReasonShare, "remote signer",
 	} {
 		require.Contains(t, got.out, want)
 	}
 	require.Len(t, cluster.Imported(), 1)
 	got = shell{}.run(t, "keys", "check", dir.path)
 	require.Equal(t, ExitFailure, got.code)
-	require.Contains(t, got.err, keycommands.ReasonShare)
+	require.Contains(t, got.err, transfer.ReasonShare)
 }
 
 func TestImportOfRetiredKeys(t *testing.T) {
@@ -120,7 +120,7 @@ func TestImportOfRetiredKeys(t *testing.T) {
 	cluster.Retire(keys[1].String(), "slashed", "")
 	dir.put("history", []byte(protection(t, 1<<40, keys[0])))
 	report, _ := at(cluster).report(t, dir.path)
-	require.Equal(t, keycommands.ResultRefused, report.Keys[0].Result, "it does not return without its history")
+	require.Equal(t, transfer.ResultRefused, report.Keys[0].Result, "it does not return without its history")
 
 	dir.put("history", []byte(protection(t, 100, keys...)))
 	report, got := at(cluster).report(t, dir.path)
@@ -244,7 +244,7 @@ func TestRepeatedImportAddsLostHistory(t *testing.T) {
 
 func TestSignalEndsImportAfterAWholeBatch(t *testing.T) {
 	t.Parallel()
-	cluster, dir, keys := importSetup(t, keycommands.KeystoresPerBatch+5)
+	cluster, dir, keys := importSetup(t, transfer.KeystoresPerBatch+5)
 	dir.put("history", []byte(protection(t, 100, keys...)))
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
@@ -266,17 +266,17 @@ func TestSignalEndsImportAfterAWholeBatch(t *testing.T) {
 	root.SetOut(&out)
 	root.SetErr(io.Discard)
 	require.NotZero(t, Run(ctx, root))
-	var report keycommands.ImportReport
+	var report transfer.ImportReport
 	require.NoError(t, json.Unmarshal([]byte(out.String()), &report))
-	require.Equal(t, map[string]int{"imported": keycommands.KeystoresPerBatch, "not known": 5, "skipped": 2},
+	require.Equal(t, map[string]int{"imported": transfer.KeystoresPerBatch, "not known": 5, "skipped": 2},
 		report.Counts)
-	require.Len(t, report.SlashingProtection[0].Keys, keycommands.KeystoresPerBatch)
+	require.Len(t, report.SlashingProtection[0].Keys, transfer.KeystoresPerBatch)
 
 	// Decrypting this keystore again would fail.
 	dir.put("000.json", []byte(strings.Replace(string(cheapKeystore(t, foreignKey(t, 0), "p")), `"c":1`, `"c":0`, 1)))
 	report, got := sh.report(t, dir.path)
 	require.Zero(t, got.code, got.err)
-	require.Equal(t, map[string]int{"known": keycommands.KeystoresPerBatch, "imported": 5, "skipped": 2}, report.Counts)
+	require.Equal(t, map[string]int{"known": transfer.KeystoresPerBatch, "imported": 5, "skipped": 2}, report.Counts)
 }
 
 func TestExportedKeysReturnWithTheirHistory(t *testing.T) {

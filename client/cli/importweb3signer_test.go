@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	keycommands "github.com/keysteward/keysteward/client/cli/internal/keys"
+	"github.com/keysteward/keysteward/client/cli/internal/transfer"
 	"github.com/keysteward/keysteward/node/ethereum/signinghistory"
 )
 
@@ -27,7 +27,7 @@ func historyOf(t *testing.T, lastEpochs map[byte]uint64) []byte {
 	return data
 }
 
-func leftBehindIn(report keycommands.ImportReport) (keys []string) {
+func leftBehindIn(report transfer.ImportReport) (keys []string) {
 	for _, one := range report.LeftBehind {
 		keys = append(keys, one.Pubkey)
 	}

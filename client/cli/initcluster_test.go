@@ -16,8 +16,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/client/cli/internal/keys"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/cli/internal/seed"
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -42,7 +42,7 @@ func TestInitFromAFile(t *testing.T) {
 	file := writeFile(t, strings.ReplaceAll(words, " ", "\n"))
 	got := sh.run(t, "init", "--mnemonic-file", file)
 	require.Zero(t, got.code, got.err)
-	require.Equal(t, "seed set, with the fingerprint "+fingerprint(t, words, "")+"\n"+keys.SearchNote, got.out)
+	require.Equal(t, "seed set, with the fingerprint "+fingerprint(t, words, "")+"\n"+seed.SearchNote, got.out)
 	require.Equal(t, fingerprint(t, words, ""), cluster.SeedFingerprint())
 
 	got = sh.run(t, "init", "--mnemonic-file", file)

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/client/cli/internal/keys"
+	"github.com/keysteward/keysteward/client/cli/internal/keyarg"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/node/textfile/texttest"
@@ -24,7 +24,7 @@ func TestEveryCommandWithKeysTakesAFile(t *testing.T) {
 	visit = func(cmd *cobra.Command) {
 		if strings.Contains(cmd.Use, "PUBLICKEY") {
 			n++
-			require.NotNil(t, cmd.Flags().Lookup(keys.FlagKeysFile), cmd.CommandPath())
+			require.NotNil(t, cmd.Flags().Lookup(keyarg.FlagKeysFile), cmd.CommandPath())
 		}
 		for _, sub := range cmd.Commands() {
 			visit(sub)

@@ -14,8 +14,14 @@ import (
 
 	"github.com/keysteward/keysteward/client/cli/internal/admin"
 	"github.com/keysteward/keysteward/client/cli/internal/clouds"
+	"github.com/keysteward/keysteward/client/cli/internal/deposits"
+	"github.com/keysteward/keysteward/client/cli/internal/keyarg"
 	"github.com/keysteward/keysteward/client/cli/internal/keys"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/cli/internal/pauses"
+	"github.com/keysteward/keysteward/client/cli/internal/pods"
+	"github.com/keysteward/keysteward/client/cli/internal/seed"
+	"github.com/keysteward/keysteward/client/cli/internal/sidecars"
 	"github.com/keysteward/keysteward/client/contexts"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -92,19 +98,28 @@ of --namespace, --pod and --watch.
 	root.SetFlagErrorFunc(kit.FlagError)
 	separateConnectionFlags(root)
 	addGroup(root, "start", "Start here",
-		admin.LoginCommand(a), admin.StatusCommand(a), keys.InitCommand(a), clouds.ApplyCommand(a),
+		admin.LoginCommand(a), admin.StatusCommand(a), seed.InitCommand(a), clouds.ApplyCommand(a),
 		getCommand(a), describeCommand(a))
 	addGroup(root, "keys", "Validator keys",
-		keys.PoolsCommand(a), keys.KeysCommand(a), keys.AssignmentsCommand(a), keys.PauseCommand(a),
-		keys.ResumeCommand(a), keys.DepositsCommand(a), keys.DepositDataCommand(a))
-	addGroup(root, "pods", "For validators' pods",
-		keys.SignerProxyCommand(a), keys.AllocateCommand(a), keys.HoldCommand(a), keys.ReleaseCommand(a))
+		keys.PoolsCommand(a), keys.Command(a), pods.AssignmentsCommand(a), pauses.PauseCommand(a),
+		pauses.ResumeCommand(a), deposits.Command(a), deposits.DataCommand(a))
+	addGroup(
+		root,
+		"pods",
+		"For validators' pods",
+		sidecars.SignerProxyCommand(
+			a,
+		),
+		sidecars.AllocateCommand(a),
+		sidecars.HoldCommand(a),
+		sidecars.ReleaseCommand(a),
+	)
 	addGroup(root, "clouds", "Logical clouds", clouds.CloudsCommand(a), clouds.KubeconfigCommand(a),
 		clouds.CredentialCommand(a))
 	addGroup(root, ClusterGroup, "The cluster", admin.ClusterCommand(a), admin.BackupCommand(a),
 		admin.RestoreCommand(a), admin.SealCommand(a))
 	addGroup(root, "access", "Access", admin.WhoamiCommand(a), admin.LogoutCommand(a), admin.TokensCommand(a),
-		admin.PeopleCommand(a), admin.TLSCommand(), admin.ContextCommand(a), admin.AuditCommand(a, keys.KeyOfFlag))
+		admin.PeopleCommand(a), admin.TLSCommand(), admin.ContextCommand(a), admin.AuditCommand(a, keyarg.OfFlag))
 	root.AddCommand(admin.VersionCommand(a))
 	addConventions(root)
 	suggestEquivalents(root)

@@ -156,9 +156,11 @@ func (k *keyGenerator) install(ctx context.Context, cloud *fsmpb.LogicalCloud, k
 	}
 	plain := key.PKCS8()
 	defer clear(plain)
+	id := seal.CloudKeyID(command.GetProject(), command.GetCloud(), command.GetGeneration())
 	_, err = seal.ProposeSealed(ctx, k.controller.cfg.Secrets.sealer, k.session,
 		func(ring *seal.Keyring) (*fsmpb.Command, error) {
-			err := encryptKey(ring, command, plain)
+			encrypted, err := ring.Seal(seal.KindCloudKey, id, plain)
+			command.Key.Sealed = encrypted
 			return &fsmpb.Command{Caller: fsmpb.ControllerCaller(auditName), Body: fsmpb.BodyOf(command)}, err
 		})
 	if err != nil {
@@ -189,12 +191,6 @@ func installKeyCommand(
 		command.Requests = append(command.Requests, nextRequest(view, row))
 	}
 	return command, nil
-}
-
-func encryptKey(ring *seal.Keyring, command *fsmpb.InstallCloudKey, plain []byte) (err error) {
-	id := seal.CloudKeyID(command.GetProject(), command.GetCloud(), command.GetGeneration())
-	command.Key.Sealed, err = ring.Seal(seal.KindCloudKey, id, plain)
-	return err
 }
 
 // nextRequest prepares the next attempt ("round") to get a certificate for the progress record row.

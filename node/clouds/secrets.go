@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -21,8 +20,6 @@ var ErrNoKey = errors.New("the logical cloud has no key")
 type Secrets struct {
 	sealer seal.Opener
 	node   seal.Proposer
-	// generating is held while NextKey generates a key.
-	generating sync.Mutex
 }
 
 // NewSecrets returns the secrets of the node's cluster.

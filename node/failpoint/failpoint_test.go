@@ -100,7 +100,6 @@ func TestReachWithoutAFolder(t *testing.T) {
 	t.Chdir(string(f))
 	t.Setenv(Variable, "")
 	require.NoError(t, f.Arm("a"))
-	require.False(t, Armed("a"))
 	Reach("a")
 	require.FileExists(t, f.armedFile("a"), "the point has caught this process")
 }

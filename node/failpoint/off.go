@@ -10,9 +10,6 @@ const Enabled = false
 // Reach does nothing: this program was built without failpoints.
 func Reach(Name) {}
 
-// Armed is false: this program was built without failpoints.
-func Armed(Name) bool { return false }
-
 // Write calls do: this program was built without failpoints.
 func Write(do func() error) error { return do() }
 

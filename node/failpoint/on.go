@@ -20,16 +20,6 @@ func Reach(n Name) {
 	}
 }
 
-// Armed reports whether the point would stop a process.
-func Armed(n Name) bool {
-	folder := os.Getenv(Variable)
-	if folder == "" {
-		return false
-	}
-	_, err := os.Lstat(Folder(folder).armedFile(n))
-	return err == nil
-}
-
 // Write runs the callback do, which writes to this node's log. If a test has configured a fault,
 // the write fails or is delayed.
 func Write(do func() error) error {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/keyarg"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/format"
@@ -75,7 +76,7 @@ in quarantine" in the runbook.
 	cmd.Flags().BoolVar(&f.withoutChainCheck, "without-chain-check", false,
 		"do not wait until the chain shows that the keys are inactive; a key that still runs elsewhere is then slashed")
 	kit.WithoutVariable(cmd, "without-chain-check")
-	return takeKeys(a, cmd, severalKeys)
+	return keyarg.Take(a, cmd, keyarg.Several)
 }
 
 func (f *confirmStoppedFlags) run(
@@ -160,7 +161,7 @@ func (f *confirmStoppedFlags) selects(key wire.Key) bool {
 	case key.Imported || key.Returned:
 		return f.allImported
 	}
-	return f.allAdopted && hasFoundDeposit(key)
+	return f.allAdopted && kit.HasFoundDeposit(key)
 }
 
 // keys returns the selected keys with their current fencing tokens.
@@ -177,7 +178,7 @@ func (f *confirmStoppedFlags) keys(ctx context.Context, c *client.Client, args [
 		}
 		return keys, nil
 	}
-	wanted, err := publicKeys(args)
+	wanted, err := keyarg.PublicKeys(args)
 	if err != nil {
 		return nil, err
 	}
@@ -187,11 +188,11 @@ func (f *confirmStoppedFlags) keys(ctx context.Context, c *client.Client, args [
 			return nil, err
 		}
 		switch {
-		case !key.Imported && !key.Returned && !hasFoundDeposit(key):
+		case !key.Imported && !key.Returned && !kit.HasFoundDeposit(key):
 			return nil, fmt.Errorf("key %s was neither imported nor adopted", pubkey)
 		case key.Holder.Pod != "":
 			return nil, fmt.Errorf("key %s is %s and belongs to pod %s: see keysteward release --confirm-stopped",
-				pubkey, key.State, holder(key))
+				pubkey, key.State, kit.HolderOf(key))
 		}
 		keys = append(keys, key)
 	}

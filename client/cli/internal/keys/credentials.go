@@ -11,6 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/cli/internal/stakes"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/format"
 )
@@ -18,20 +19,9 @@ import (
 const (
 	flagCredentials       = "credentials"
 	flagWithdrawalAddress = "withdrawal-address"
-
-	kindCompounding = "0x02"
-	kindUnknown     = "unknown"
 )
 
-var credentialKinds = []string{"0x00", "0x01", kindCompounding, kindUnknown}
-
-// kindOfCredentials returns the first byte of the key's withdrawal credentials.
-func kindOfCredentials(key wire.Key) string {
-	if len(key.CurrentCredentials) < len(kindCompounding) {
-		return kindUnknown
-	}
-	return key.CurrentCredentials[:len(kindCompounding)]
-}
+var credentialKinds = []string{"0x00", "0x01", stakes.KindCompounding, stakes.KindUnknown}
 
 // credentialFilter has the flags that select keys by their validators' withdrawal credentials.
 type credentialFilter struct{ kind, address string }
@@ -67,14 +57,14 @@ func (f *credentialFilter) selection(cmd *cobra.Command) (func(wire.Key) bool, e
 		addressSuffix = hex.EncodeToString(credentials[1:])
 	}
 	return func(key wire.Key) bool {
-		hasKind := kind == "" || kind == kindOfCredentials(key)
+		hasKind := kind == "" || kind == stakes.KindOfCredentials(key)
 		return hasKind && strings.HasSuffix(key.CurrentCredentials, addressSuffix)
 	}, nil
 }
 
 // credentialRows adds a pool's validators by kind of credentials and by withdrawal address.
 func credentialRows(g *kit.Grid, counts wire.CredentialCounts) {
-	_, hasUnknown := counts.Kinds[kindUnknown]
+	_, hasUnknown := counts.Kinds[stakes.KindUnknown]
 	if len(counts.Kinds) == 0 || (len(counts.Kinds) == 1 && hasUnknown) {
 		return
 	}

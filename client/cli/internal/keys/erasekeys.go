@@ -12,6 +12,8 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/keyarg"
+	"github.com/keysteward/keysteward/client/cli/internal/keycheck"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/format"
@@ -72,14 +74,14 @@ func eraseCommand(a *kit.App) *cobra.Command {
 	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	flags.BoolVar(&f.opened, "keystores-opened", false,
 		"confirm that you have opened each key's most recently exported keystore with its password")
-	return takeKeys(a, cmd, severalKeys)
+	return keyarg.Take(a, cmd, keyarg.Several)
 }
 
 func (f *eraseFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 	if len(args) < 1 || len(args) > client.MaxErasedKeys {
 		return kit.Usagef("keys erase needs 1 to %d public keys, got %d", client.MaxErasedKeys, len(args))
 	}
-	pubkeys, err := publicKeys(args)
+	pubkeys, err := keyarg.PublicKeys(args)
 	if err != nil {
 		return err
 	}
@@ -147,11 +149,11 @@ func (f *eraseFlags) checkConditions(
 		Operation: wire.KeyCheckOperationErase,
 		Pubkeys:   kit.Each(pubkeys, validator.PublicKey.String),
 	})
-	if client.IsType(err, typeInvalidField) {
+	if client.IsType(err, kit.TypeInvalidField) {
 		return errors.New(cannotEraseYet)
 	}
 	if err != nil {
-		return warnOfNoCheck(ctx, cmd, err)
+		return keycheck.WarnOfFailure(ctx, cmd, err)
 	}
 	var refusals []string
 	for _, found := range findings {

@@ -6,19 +6,18 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/describe"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
-
-const eventTime = "2006-01-02 15:04:05Z"
 
 // fetchKeyEvents returns a function that prints the events at the end of a key's description.
 // Callers who may read audit records get the key's whole history, and other callers get its latest
 // events. Only the former receive the key's ordinal, which is its number in those records.
 func fetchKeyEvents(ctx context.Context, c *client.Client, pubkey validator.PublicKey, key wire.Key) func(*kit.Grid) {
 	if key.Ordinal == 0 {
-		events := fetchEvents(ctx, c, client.EventFilter{Key: key.Pubkey})
-		return func(g *kit.Grid) { printLatestEvents(g, events) }
+		events := describe.FetchEvents(ctx, c, client.EventFilter{Key: key.Pubkey})
+		return func(g *kit.Grid) { describe.PrintLatestEvents(g, events) }
 	}
 	return func(g *kit.Grid) { printKeyHistory(ctx, g, c, pubkey, key, eventSentence) }
 }
@@ -61,7 +60,7 @@ func printKeyHistory(
 	g.Header("TIME", "EVENT", "BY", "DETAIL")
 	for _, e := range list.Events {
 		event, detail := formatEvent(e, key)
-		g.Row(e.At.UTC().Format(eventTime), event, e.Author(), detail)
+		g.Row(e.At.UTC().Format(describe.EventTime), event, e.Author(), detail)
 	}
 	for _, note := range list.Notes {
 		g.Note("%s", note)

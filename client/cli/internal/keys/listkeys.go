@@ -13,7 +13,14 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/deposits"
+	"github.com/keysteward/keysteward/client/cli/internal/describe"
+	"github.com/keysteward/keysteward/client/cli/internal/keyarg"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/cli/internal/pauses"
+	"github.com/keysteward/keysteward/client/cli/internal/pods"
+	"github.com/keysteward/keysteward/client/cli/internal/stakes"
+	"github.com/keysteward/keysteward/client/cli/internal/transfer"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/format"
 )
@@ -25,18 +32,35 @@ type keyListing struct {
 	credentials credentialFilter
 }
 
-func KeysCommand(a *kit.App) *cobra.Command {
+func Command(a *kit.App) *cobra.Command {
 	list := &keyListing{}
 	show := &describeCommand{app: a}
 	listCommand := list.List(a, "list", "List keys", kit.NoArguments, list.keys)
 	listCommand = list.ByState(list.ByPod(list.ByPool(listCommand)), kit.KeyStates)
 	const showSummary = "Show a key with its health and history; a prefix of the public key is enough"
-	return kit.Group("keys", "Manage validator keys",
+	return kit.Group(
+		"keys",
+		"Manage validator keys",
 		list.credentials.addTo(listCommand),
-		takeKeys(a, show.Command(a, "show PUBLICKEY", showSummary, nil, show.key), shownKey),
-		importCommand(a), exportKeysCommand(a), eraseCommand(a), confirmStoppedCommand(a), retireCommand(a),
-		unretireCommand(a), exitValidatorCommand(a), checkKeysCommand(),
-		historyCommand(a), generateCommand(a), registerCommand(a), moveCommand(a), clearLostCommand(a))
+		keyarg.Take(a, show.Command(a, "show PUBLICKEY", showSummary, nil, show.key), keyarg.Shown),
+		transfer.ImportCommand(
+			a,
+		),
+		transfer.ExportCommand(a),
+		eraseCommand(a),
+		confirmStoppedCommand(a),
+		retireCommand(a),
+		unretireCommand(a),
+		stakes.ExitCommand(a),
+		transfer.CheckCommand(),
+		transfer.HistoryCommand(
+			a,
+		),
+		deposits.GenerateCommand(a),
+		deposits.RegisterCommand(a),
+		moveCommand(a),
+		pods.ClearLostCommand(a),
+	)
 }
 
 func (l *keyListing) keys(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
@@ -45,7 +69,7 @@ func (l *keyListing) keys(ctx context.Context, cmd *cobra.Command, c *client.Cli
 		return err
 	}
 	all := wire.KeyPage{Keys: []wire.Key{}}
-	err = forEachPage(func(cursor string) (string, error) {
+	err = kit.ForEachPage(func(cursor string) (string, error) {
 		page, err := c.Pool(l.OnlyPool).KeyPage(ctx, wire.KeyState(l.State), cursor)
 		page.Keys = slices.DeleteFunc(page.Keys, func(key wire.Key) bool {
 			return !l.HasKey(key) || !hasCredentials(key)
@@ -75,7 +99,7 @@ func indexLegend(keys []wire.Key) string {
 	if i < 0 {
 		return ""
 	}
-	return fmt.Sprintf("; INDEX is the index in the seed, as in %s%d", seedPrefix, keys[i].Index)
+	return fmt.Sprintf("; INDEX is the index in the seed, as in %s%d", keyarg.SeedPrefix, keys[i].Index)
 }
 
 func (l *describeCommand) key(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
@@ -104,7 +128,7 @@ func (l *describeCommand) key(ctx context.Context, cmd *cobra.Command, c *client
 		if key.NoDeposit {
 			g.Row("deposit", "none found on the chain")
 		}
-		importedAgain := key.Returned && !hasFoundDeposit(key)
+		importedAgain := key.Returned && !kit.HasFoundDeposit(key)
 		if key.Imported || importedAgain {
 			g.Row("imported", "yes")
 			g.Row("quarantined until", strings.TrimPrefix(key.RestsUntil, "until "))
@@ -116,7 +140,7 @@ func (l *describeCommand) key(ctx context.Context, cmd *cobra.Command, c *client
 			g.Row("return", "an admin can undo the retirement with keysteward keys unretire")
 		}
 		if !key.ErasedAt.IsZero() {
-			g.Row("secret", "erased "+minuteText(key.ErasedAt))
+			g.Row("secret", "erased "+kit.MinuteText(key.ErasedAt))
 		}
 		if key.ValidatorIndex != nil {
 			g.Row("validator", fmt.Sprintf("%s, index %d on the beacon chain (index:%[2]d)",
@@ -134,7 +158,7 @@ func (l *describeCommand) key(ctx context.Context, cmd *cobra.Command, c *client
 			g.Row("duties", dutiesText(key.Duties))
 		}
 		if key.Pause.Scope != "" {
-			g.Row("paused", pauseText(key.Pause))
+			g.Row("paused", pauses.Text(key.Pause))
 		}
 		useRows(g, key.Uses)
 		assumedSourceRows(g, key.AssumedSource)
@@ -143,10 +167,10 @@ func (l *describeCommand) key(ctx context.Context, cmd *cobra.Command, c *client
 			printKeyHistory(ctx, g, c, pubkey, key, eventTitle)
 			return
 		}
-		health := fetchHealthSummary(ctx, c, client.HealthFilter{Key: key.Pubkey})
+		health := describe.FetchHealthSummary(ctx, c, client.HealthFilter{Key: key.Pubkey})
 		printEvents := fetchKeyEvents(ctx, c, pubkey, key)
 		g.Note("")
-		health.print(g, l.app.CanvasOf(cmd.OutOrStdout()), wire.ObjectKindKey)
+		health.Print(g, l.app.CanvasOf(cmd.OutOrStdout()), wire.ObjectKindKey)
 		g.Note("")
 		printEvents(g)
 	})
@@ -154,7 +178,7 @@ func (l *describeCommand) key(ctx context.Context, cmd *cobra.Command, c *client
 
 func seedIndexRow(g *kit.Grid, key wire.Key) {
 	if key.Path != "" && !key.Imported {
-		g.Row("index in the seed", fmt.Sprintf("%d (%s%[1]d)", key.Index, seedPrefix))
+		g.Row("index in the seed", fmt.Sprintf("%d (%s%[1]d)", key.Index, keyarg.SeedPrefix))
 	}
 }
 
@@ -167,7 +191,7 @@ func stakeRows(g *kit.Grid, key wire.Key) {
 	}
 	if exit := key.Exit; exit.State != "" {
 		g.Row("exit", fmt.Sprintf("%s; first sent %s",
-			cmp.Or(exitStates[exit.State], exit.State), minuteText(exit.SubmittedAt)))
+			cmp.Or(exitStates[exit.State], exit.State), kit.MinuteText(exit.SubmittedAt)))
 	}
 	status := key.ValidatorStatus
 	hasExited := strings.HasPrefix(status, "exited_") || strings.HasPrefix(status, "withdrawal_")
@@ -218,16 +242,8 @@ func useRows(g *kit.Grid, uses wire.KeyUses) {
 	}
 }
 
-// hasFoundDeposit reports whether the chain has a deposit for the key that the cluster did not
-// make.
-func hasFoundDeposit(key wire.Key) bool { return key.Adopted != wire.Stake{} }
-
-// isAdopted reports whether the key was derived from the seed and turned out to have a deposit on
-// the chain already. Keys that were generated for an external payer do not count.
-func isAdopted(key wire.Key) bool { return hasFoundDeposit(key) && !key.External }
-
 func foundDepositRows(g *kit.Grid, key wire.Key) {
-	if !hasFoundDeposit(key) {
+	if !kit.HasFoundDeposit(key) {
 		return
 	}
 	s := key.Adopted
@@ -239,7 +255,7 @@ func foundDepositRows(g *kit.Grid, key wire.Key) {
 	if s.BlockNumber == 0 {
 		deposit = fmt.Sprintf("%d gwei in the genesis state", s.AmountGwei)
 	}
-	if isAdopted(key) {
+	if kit.IsAdopted(key) {
 		g.Row("adopted", deposit+", before this cluster had the seed")
 	} else {
 		g.Row("deposit", deposit)
@@ -259,7 +275,7 @@ func stateOf(key wire.Key) string {
 		return string(key.State) + " (imported, no deposit)"
 	case key.Imported, key.Returned:
 		return string(key.State) + " (imported)"
-	case isAdopted(key):
+	case kit.IsAdopted(key):
 		return string(key.State) + " (adopted)"
 	}
 	return string(key.State)
@@ -279,9 +295,44 @@ func podsOf(key wire.Key) string {
 	}), ",")
 }
 
-func holder(key wire.Key) string {
-	if key.Holder.Pod == "" {
-		return ""
+// assumedSourceRows adds the key's assumed source epoch to the output of "keys show".
+func assumedSourceRows(g *kit.Grid, source wire.AssumedSource) {
+	if source.Epoch > 0 {
+		g.Row("assumed source", fmt.Sprintf("epoch %d", source.Epoch))
 	}
-	return format.PodName(key.Holder.Namespace, key.Holder.Pod)
+	if source.Problem != "" {
+		g.Row("cannot attest", source.Problem)
+		g.Row("to confirm", source.Command)
+	}
+}
+
+func dutiesText(d wire.KeyDuties) string {
+	n := d.Counts
+	text := fmt.Sprintf("%d of %s and %d of %s on the chain, up to epoch %d",
+		n.Attested, format.Plural(int(n.Attested+n.MissedAttestations), "attestation"),
+		n.Proposed, format.Plural(int(n.Proposed+n.MissedProposals), "proposal"), d.Epoch)
+	if due := n.SyncMessages + n.MissedSyncMessages; due > 0 {
+		text += fmt.Sprintf("; %d of %s", n.SyncMessages, format.Plural(int(due), "sync message"))
+	}
+	if d.MissedInRow > 0 {
+		text += strings.TrimSuffix(fmt.Sprintf("; missed the last %d: %s", d.MissedInRow, d.Why), ": ")
+	}
+	if !d.NextProposal.IsZero() {
+		text += "; proposes at " + d.NextProposal.Local().Format(time.TimeOnly)
+	}
+	return text
+}
+
+// poolRows adds the pool, the external payer and the withdrawal credentials to the output of "keys
+// show", if the key has them.
+func poolRows(g *kit.Grid, key wire.Key) {
+	if key.Pool != "" {
+		g.Row("pool", key.Pool)
+	}
+	if key.External {
+		g.Row("payer", wire.PoolSpecPayerPayerExternal)
+	}
+	if key.WithdrawalCredentials != "" && !kit.HasFoundDeposit(key) {
+		g.Row("withdrawal credentials", key.WithdrawalCredentials)
+	}
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/keyarg"
+	"github.com/keysteward/keysteward/client/cli/internal/keycheck"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/format"
 )
@@ -59,14 +61,14 @@ A key cannot be moved if:
 	f.AddTo(cmd, kit.DefaultTimeout)
 	kit.AddPoolFlag(cmd, &f.pool, "pool that gets the keys (required)")
 	cmd.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
-	return takeKeys(a, cmd, severalKeys)
+	return keyarg.Take(a, cmd, keyarg.Several)
 }
 
 func (f *moveFlags) run(cmd *cobra.Command, a *kit.App, keys []string) error {
 	if len(keys) == 0 {
 		return kit.Usagef("keys move needs public keys, got none")
 	}
-	if err := requirePool(f.pool); err != nil {
+	if err := kit.RequirePool(f.pool); err != nil {
 		return err
 	}
 	c, err := f.Open(cmd, a)
@@ -135,18 +137,18 @@ func (f *moveFlags) confirm(cmd *cobra.Command, a *kit.App, c *client.Client, ba
 		return err
 	}
 	check := wire.KeyCheck{Operation: wire.KeyCheckOperationMove, Pool: f.pool}
-	conditions, err := warnOfBatches(cmd.Context(), cmd, c, check, slices.Values(batches), false)
+	conditions, err := keycheck.WarnOfBatches(cmd.Context(), cmd, c, check, slices.Values(batches), false)
 	if err != nil {
 		return err
 	}
-	if !conditions.checked {
+	if !conditions.Checked {
 		for _, effect := range effects {
 			kit.Warn(cmd, effect)
 		}
 		kit.Warn(cmd,
 			"a pod that holds these keys can cause new deposits at its next start: see keysteward keys move --help")
 	}
-	harmless := conditions.checked && !conditions.warned
+	harmless := conditions.Checked && !conditions.Warned
 	if harmless || f.yes || !a.ReadsTerminal(cmd.InOrStdin()) {
 		return nil
 	}
@@ -156,8 +158,8 @@ func (f *moveFlags) confirm(cmd *cobra.Command, a *kit.App, c *client.Client, ba
 }
 
 // effects does a dry run of the move, and fails if the move would be refused. It returns sentences
-// about the pods and pauses that would lose keys. They are printed only if warnOfBatches cannot
-// check the keys, as with older servers.
+// about the pods and pauses that would lose keys. They are printed only if keycheck.WarnOfBatches
+// cannot check the keys, as with older servers.
 func (f *moveFlags) effects(cmd *cobra.Command, c *client.Client, batches [][]string) ([]string, error) {
 	ctx := cmd.Context()
 	losses := make(map[string]int)

@@ -12,15 +12,19 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/describe"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/internal/poolfile"
 	"github.com/keysteward/keysteward/node/format"
 )
 
+// poolListing has the flags of "pools list" and "pools delete".
+type poolListing struct{ kit.Listing }
+
 func PoolsCommand(a *kit.App) *cobra.Command {
-	list := &listing{}
+	list := &poolListing{}
 	show := &describeCommand{app: a}
-	remove := &listing{}
+	remove := &poolListing{}
 	return kit.Group("pools", "List, show and delete pools of keys; create them with keysteward apply",
 		list.List(a, "list", "List pools", kit.NoArguments, list.pools),
 		show.Command(a, "get NAME", "Show a pool; -o yaml prints its file for keysteward apply",
@@ -29,7 +33,7 @@ func PoolsCommand(a *kit.App) *cobra.Command {
 			kit.OneArgument("pool"), remove.deletePool))
 }
 
-func (l *listing) pools(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+func (l *poolListing) pools(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
 	pools, err := c.Pools(ctx)
 	if err != nil {
 		return err
@@ -58,9 +62,9 @@ func (l *describeCommand) pool(ctx context.Context, cmd *cobra.Command, c *clien
 		g.Row("payer", s.Payer)
 		g.Row("withdrawal address", s.WithdrawalAddress)
 		g.Row("compounding", kit.YesNo(s.Compounding))
-		g.Row("amount in gwei", blankIfZero(s.AmountGwei))
+		g.Row("amount in gwei", kit.BlankIfZero(s.AmountGwei))
 		g.Row("fee recipient", s.FeeRecipient)
-		g.Row("gas limit", blankIfZero(s.GasLimit))
+		g.Row("gas limit", kit.BlankIfZero(s.GasLimit))
 		g.Row("graffiti", s.Graffiti)
 		builderRows(g, s)
 		g.Row("pause on slashing", kit.YesNo(s.PauseOnSlashing))
@@ -69,16 +73,16 @@ func (l *describeCommand) pool(ctx context.Context, cmd *cobra.Command, c *clien
 		g.Row("keys", kit.Counts(p.Keys, kit.KeyStates))
 		credentialRows(g, p.Credentials)
 		g.Row("counted keys", p.CountedKeys)
-		g.Row("maximum keys", blankIfZero(s.MaxKeys))
+		g.Row("maximum keys", kit.BlankIfZero(s.MaxKeys))
 		if !showsHealth(cmd) {
 			sharingRows(g, p, nil)
 			return
 		}
-		health := fetchHealthSummary(ctx, c, client.HealthFilter{Pool: p.Name})
-		objects, _ := health.health()
+		health := describe.FetchHealthSummary(ctx, c, client.HealthFilter{Pool: p.Name})
+		objects, _ := health.Health()
 		sharingRows(g, p, objects)
 		g.Note("")
-		health.print(g, l.app.CanvasOf(cmd.OutOrStdout()), wire.ObjectKindPool)
+		health.Print(g, l.app.CanvasOf(cmd.OutOrStdout()), wire.ObjectKindPool)
 	})
 }
 
@@ -112,7 +116,7 @@ func sharingRows(g *kit.Grid, p wire.Pool, objects []wire.ObjectHealth) {
 		return
 	}
 	g.Row("copies", p.Spec.Shared.Copies)
-	g.Row("keys to pay for", blankIfZero(p.Spec.Shared.Keys))
+	g.Row("keys to pay for", kit.BlankIfZero(p.Spec.Shared.Keys))
 	g.Row("keys in no working pod", p.UnservedKeys)
 	g.Row("keys with too few copies", p.KeysLackingCopies)
 	if groups := p.Spec.Shared.Groups; groups != nil {
@@ -133,7 +137,7 @@ func sharingRows(g *kit.Grid, p wire.Pool, objects []wire.ObjectHealth) {
 	resultRows(g, p.Pods)
 }
 
-func (l *listing) deletePool(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+func (l *poolListing) deletePool(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 	if err := c.Pool(args[0]).Delete(ctx); err != nil {
 		return err
 	}
@@ -145,29 +149,6 @@ func PoolCandidates(ctx context.Context, c *client.Client, _ kit.CommandLine) (k
 	return kit.CandidatesOf(pools, func(p wire.Pool) (string, string) {
 		return p.Name, kit.Counts(p.Keys, kit.KeyStates)
 	}), err
-}
-
-// poolRows adds the pool, the external payer and the withdrawal credentials to the output of "keys
-// show", if the key has them.
-func poolRows(g *kit.Grid, key wire.Key) {
-	if key.Pool != "" {
-		g.Row("pool", key.Pool)
-	}
-	if key.External {
-		g.Row("payer", wire.PoolSpecPayerPayerExternal)
-	}
-	if key.WithdrawalCredentials != "" && !hasFoundDeposit(key) {
-		g.Row("withdrawal credentials", key.WithdrawalCredentials)
-	}
-}
-
-// requirePool fails if --pool is missing. It does not use [kit.RequireFlags], whose error suggests
-// an environment variable that --pool ignores.
-func requirePool(name string) error {
-	if name == "" {
-		return kit.Usagef("--pool is required: see keysteward pools list")
-	}
-	return nil
 }
 
 const unknownResult = "unknown"

@@ -10,6 +10,8 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/keyarg"
+	"github.com/keysteward/keysteward/client/cli/internal/keycheck"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -63,7 +65,7 @@ Imported keys and keys in use are retired only with --force:
 	flags.StringVar(&f.reason, "reason", "", "reason, kept with the key and in the audit log (required)")
 	flags.BoolVar(&f.force, "force", false,
 		"retire the key even if it is held, quarantined, imported, or has a pending deposit")
-	return takeKeys(a, cmd, severalKeys)
+	return keyarg.Take(a, cmd, keyarg.Several)
 }
 
 func (f *retireFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
@@ -73,7 +75,7 @@ func (f *retireFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	if strings.TrimSpace(f.reason) == "" {
 		return kit.Usagef("--reason is empty")
 	}
-	keys, err := publicKeys(args)
+	keys, err := keyarg.PublicKeys(args)
 	if err != nil {
 		return err
 	}
@@ -81,7 +83,7 @@ func (f *retireFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 		return kit.Usagef("keys retire needs a public key, got none")
 	}
 	check := wire.KeyCheck{Operation: wire.KeyCheckOperationRetire, Pubkeys: kit.Each(keys, validator.PublicKey.String)}
-	if _, err := warnOfConditions(ctx, cmd, c, check, f.force); err != nil {
+	if _, err := keycheck.Warn(ctx, cmd, c, check, f.force); err != nil {
 		return fmt.Errorf("%w; nothing was retired", err)
 	}
 	for i, key := range keys {
@@ -93,7 +95,7 @@ func (f *retireFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 			return err
 		}
 	}
-	if slices.ContainsFunc(f.retired, func(key wire.Key) bool { return key.Pool == noPool }) {
+	if slices.ContainsFunc(f.retired, func(key wire.Key) bool { return key.Pool == kit.NoPool }) {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning: retired keys still need a pool, and until they have one, "+
 			"no named pool gets new deposits: run keysteward keys move --pool default with the same keys")
 	}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/keyarg"
+	"github.com/keysteward/keysteward/client/cli/internal/keycheck"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -45,11 +47,11 @@ func unretireCommand(a *kit.App) *cobra.Command {
 		RunE:    f.With(a, f.run),
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
-	return takeKeys(a, cmd, severalKeys)
+	return keyarg.Take(a, cmd, keyarg.Several)
 }
 
 func (f *unretireFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
-	keys, err := publicKeys(args)
+	keys, err := keyarg.PublicKeys(args)
 	if err != nil {
 		return err
 	}
@@ -58,7 +60,7 @@ func (f *unretireFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 	}
 	// What matters for a key that returns is the same as for an import.
 	check := wire.KeyCheck{Operation: wire.KeyCheckOperationImport, Pubkeys: kit.Each(keys, validator.PublicKey.String)}
-	if _, err := warnOfConditions(ctx, cmd, c, check, false); err != nil {
+	if _, err := keycheck.Warn(ctx, cmd, c, check, false); err != nil {
 		return fmt.Errorf("%w; nothing was changed", err)
 	}
 	for i, key := range keys {

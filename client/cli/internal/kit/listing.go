@@ -2,12 +2,14 @@ package kit
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
 )
 
 // Listing contains the flags of commands that print objects.
@@ -146,3 +148,20 @@ var (
 		string(wire.DepositStateMined), string(wire.DepositStateFinal),
 	}
 )
+
+// ForEachPage calls page repeatedly, each time with the cursor that the previous call returned,
+// until that cursor is empty.
+func ForEachPage(page func(cursor string) (next string, err error)) error {
+	seen := map[string]bool{"": true}
+	for cursor := ""; ; {
+		next, err := page(cursor)
+		if err != nil || next == "" {
+			return err
+		}
+		if seen[next] {
+			return fmt.Errorf("%w: the server repeated a page", client.ErrAnswer)
+		}
+		seen[next] = true
+		cursor = next
+	}
+}

@@ -117,3 +117,6 @@ func (l *waitIndicator) End() {
 		fmt.Fprint(l.w, "\r\x1b[K")
 	}
 }
+
+// ManyFiles is the threshold for showing progress. No progress is shown for fewer files than this.
+const ManyFiles = 1000

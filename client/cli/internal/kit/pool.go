@@ -53,3 +53,16 @@ func (g *Grid) HeaderWithPool(titles ...any) {
 // PoolName returns the name to show for the pool field of a server's answer. Servers leave that
 // field empty for the default pool.
 func PoolName(field string) string { return cmp.Or(field, client.DefaultPool) }
+
+// NoPool is the pool name that the servers report for a key without a pool. Only adopted keys
+// (derived from the seed, with a deposit found on the chain) can lack one.
+const NoPool = "(none)"
+
+// RequirePool fails if --pool is missing. It does not use [RequireFlags], whose error suggests
+// an environment variable that --pool ignores.
+func RequirePool(name string) error {
+	if name == "" {
+		return Usagef("--pool is required: see keysteward pools list")
+	}
+	return nil
+}

@@ -2,6 +2,7 @@ package kit
 
 import (
 	"math/big"
+	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -113,3 +114,17 @@ func firstColumns(text string, width int) string {
 func Padded(text string, width int) string {
 	return text + strings.Repeat(" ", max(0, width-uniseg.StringWidth(text)))
 }
+
+// MinuteText formats t in UTC, to the minute.
+func MinuteText(t time.Time) string { return t.UTC().Format("2006-01-02 15:04") + " UTC" }
+
+// BlankIfZero formats n. It returns an empty text for 0, which means unknown.
+func BlankIfZero(n int64) string {
+	if n == 0 {
+		return ""
+	}
+	return strconv.FormatInt(n, 10)
+}
+
+// GweiAsETH formats an amount in gwei as ETH, without a unit.
+func GweiAsETH(gwei int64) string { return Decimal(strconv.FormatInt(gwei, 10), format.GweiDigits) }

@@ -8,3 +8,6 @@ import "github.com/keysteward/keysteward/client"
 func IsUnknownRoute(err error) bool {
 	return client.IsType(err, client.TypeNotFound) || client.IsType(err, "method-not-allowed")
 }
+
+// TypeInvalidField is the problem type with which a server rejects an unknown field of a request.
+const TypeInvalidField = "invalid-field"

@@ -20,8 +20,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/client/cli"
-	"github.com/keysteward/keysteward/client/cli/internal/keys"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/cli/internal/sidecars"
 	"github.com/keysteward/keysteward/node/test/logtest"
 )
 
@@ -58,7 +58,7 @@ func newRoot(t *testing.T, c command) *cobra.Command {
 	require.NoError(t, os.MkdirAll(filepath.Join(proc, "self", "ns"), 0o700))
 	require.NoError(t, os.Symlink("pid:[1]", filepath.Join(proc, "self", "ns", "pid")))
 	root.ResetCommands()
-	root.AddCommand(keys.HoldCommand(&kit.App{LookupEnv: os.LookupEnv, Proc: proc}))
+	root.AddCommand(sidecars.HoldCommand(&kit.App{LookupEnv: os.LookupEnv, Proc: proc}))
 	return root
 }
 

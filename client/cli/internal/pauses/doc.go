@@ -1,0 +1,2 @@
+// Package pauses has the commands that pause and resume signing.
+package pauses

@@ -1,0 +1,3 @@
+// Package sidecars has the commands that run beside a validator client: allocate, hold, release and
+// signer-proxy.
+package sidecars

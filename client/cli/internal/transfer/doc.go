@@ -1,0 +1,3 @@
+// Package transfer has the commands that move keys and their slashing protection into and out of
+// the cluster.
+package transfer
