@@ -319,6 +319,8 @@ linters:
       # These functions take the body of a test, like synctest.Test.
       - {linters: [thelper], source: '(rafttest\.Run|timetest\.Run|InVirtualTime|OnEachFork)\(t, func'}
       - {linters: [thelper], path: ^node/test/timetest/, source: 'Run\(t, func'}
+      # A message stays on one line, however long, so that a search finds it.
+      - {linters: [lll], source: '"([^"\\]|\\.){50,}"'}
       # A terminal that went away is of no concern.
       - linters: [errcheck]
         source: fmt\.Fprint(|f|ln)\(
@@ -330,7 +332,6 @@ issues:
 formatters:
   enable: [gofumpt, goimports, golines]
   settings:
-    # Comments are wrapped by scripts/wrap, at 100 columns.
     golines:
       max-len: 120
       tab-len: 4

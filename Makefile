@@ -71,22 +71,17 @@ test-release: ## what a release must pass beyond CI (root, Linux): all upgrades,
 .PHONY: lint
 lint: export GOGC = 400
 lint: export GOMEMLIMIT = 4GiB
-lint: setup ## check scripts, generated code, go.mod, style and architecture; vet, and type-check for macOS, Windows and without cgo
+lint: setup ## check scripts, generated code, go.mod, style and architecture; vet, also the command line for macOS and Windows
 	@scripts/source/shellcheck
 	@scripts/source/generate --check
 	@scripts/source/manifests --check
-	@go run ./scripts/onestep .
-	@go run ./scripts/wrap --check .
 	@echo "linting (first run: several minutes to compile the linter)"
 	@$(GOLANGCI) run --build-tags $(LINT_TAGS)
 	@$(GOLANGCI) run --build-tags failpoints ./node/failpoint/...
 	@go vet -tags $(TEST_TAGS) ./...
-	@go run ./scripts/typecheck darwin/arm64 ./...
-	@go run ./scripts/typecheck darwin/arm64 -tags $(TEST_TAGS),failpoints ./...
-	@for system in linux darwin windows; do \
-		client=$$(CGO_ENABLED=0 GOOS=$$system go list -deps . | grep "^$$(go list -m)"); \
-		go run -exec 'env CGO_ENABLED=0' ./scripts/typecheck $$system/amd64 -test=false $$client; \
-	done
+	@# These compile the command line for each system. With cgo, vet would need its C compiler.
+	@CGO_ENABLED=0 GOOS=windows GOARCH=amd64 go vet .
+	@CGO_ENABLED=0 GOOS=darwin GOARCH=arm64 go vet . ./node/harden ./node/link
 	@go mod tidy -diff >/dev/null || { echo "go.mod is not tidy: run 'make fix'" >&2; exit 1; }
 
 .PHONY: vulnerabilities
@@ -94,11 +89,8 @@ vulnerabilities: setup ## look up what the program calls in Go's database of vul
 	@"$$(scripts/tool govulncheck)" $(ARGS) .
 
 .PHONY: fix
-fix: setup ## format, wrap wide lines, apply the linter's corrections, tidy go.mod
-	@# Comments go first: without the comment at its end, a line of code may need no break.
-	@go run ./scripts/wrap .
+fix: setup ## format, apply the linter's corrections, tidy go.mod
 	@$(GOLANGCI) fmt
-	@go run ./scripts/wrap .
 	@go mod tidy
 	@$(GOLANGCI) run --build-tags $(LINT_TAGS) --fix
 

@@ -79,11 +79,6 @@ type RestoreOptions struct {
 	KeepRemovedKEKs bool
 }
 
-// RestoreWish is the former name of [RestoreOptions].
-//
-// Deprecated: use [RestoreOptions].
-type RestoreWish = RestoreOptions
-
 // RestoreBackup replaces the cluster's state with a backup. It calls open for each attempt. If the
 // error wraps [ErrOutcomeUnknown], the backup may have been restored: call [Client.Restore] to find
 // out.

@@ -199,7 +199,7 @@ func (c *Client) AwaitCloud(
 	ctx, cancel := c.limitWait(ctx)
 	defer cancel()
 	var last wire.LogicalCloudStatus
-	pauses := sleep.Backoff{First: firstStatusPause, Max: statusPause}
+	pauses := sleep.Backoff(firstStatusPause, statusPause)
 	for {
 		status, err := c.CloudStatus(ctx, project, cloud)
 		if err == nil {
@@ -208,7 +208,7 @@ func (c *Client) AwaitCloud(
 			if done(status) {
 				return status, nil
 			}
-			err = c.config.Clock.Sleep(ctx, pauses.Next())
+			err = c.config.Clock.Sleep(ctx, pauses.NextBackOff())
 		}
 		if err != nil && last.Cloud != "" && ctx.Err() != nil {
 			return last, &CloudPendingError{Status: last, Cause: causeOfEnd(ctx, err)}

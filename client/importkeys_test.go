@@ -225,12 +225,6 @@ func TestAllKeysListsEveryKey(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, all, 5)
 	require.True(t, all[keys[3].PublicKey()].Imported)
-	free := foreignKeys(t, 6)[5].PublicKey()
-	//nolint:staticcheck // released, so it stays
-	cluster.Import(wire.Key{Pubkey: free.String(), State: wire.KeyStateFree})
-	all, err = c.AllKeys(t.Context())
-	require.NoError(t, err)
-	require.Equal(t, wire.KeyStateFree, all[free].State)
 	cluster.Intercept = answering(0, wire.KeyPage{Keys: []wire.Key{{Pubkey: "0x12", State: wire.KeyStateFree}}})
 	_, err = c.AllKeys(t.Context())
 	require.ErrorIs(t, err, ErrAnswer)

@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cenkalti/backoff/v7"
+
 	"github.com/keysteward/keysteward/node/outside"
 	"github.com/keysteward/keysteward/node/sleep"
 )
@@ -44,7 +46,7 @@ type callState struct {
 	call  call
 	since time.Time
 	// backoff yields the pauses between rounds, before jitter is applied.
-	backoff sleep.Backoff
+	backoff backoff.ExponentialBackOff
 	// retryAfter is the shortest Retry-After that a server sent in the current round of attempts,
 	// or 0 if none did.
 	retryAfter time.Duration
@@ -92,7 +94,7 @@ func (c *Client) do(ctx context.Context, q call) (reply, error) {
 		defer cancel()
 	}
 	s := &callState{call: q, since: c.config.Clock.Now(), skipped: map[string]bool{}, silent: map[string]bool{}}
-	s.backoff = sleep.Backoff{First: c.config.BackoffMin, Max: c.config.BackoffMax}
+	s.backoff = sleep.Backoff(c.config.BackoffMin, c.config.BackoffMax)
 	for {
 		earlier := s.earlierRefusals()
 		r, done, err := c.round(ctx, s)
@@ -291,7 +293,7 @@ func (s *callState) record(server string, r reply, err error) (final bool) {
 
 // backoff pauses before the next round. Its error ends the call.
 func (c *Client) backoff(ctx context.Context, s *callState) error {
-	pause := max(s.retryAfter, sleep.Jitter(s.backoff.Next()))
+	pause := max(s.retryAfter, sleep.Jitter(s.backoff.NextBackOff()))
 	limit := c.config.RetryFor
 	if !s.call.retryForever && limit > 0 && c.config.Clock.Now().Add(pause).After(s.since.Add(limit)) {
 		return s.timeoutError(nil)

@@ -125,7 +125,7 @@ func TestStreamToFullDisk(t *testing.T) {
 			return nil, errDisk
 		}), errDisk)
 		require.Equal(t, int32(2), asked.Load())
-		_, err := c.RestoreBackup(t.Context(), RestoreWish{}, func() (io.ReadCloser, int64, error) {
+		_, err := c.RestoreBackup(t.Context(), RestoreOptions{}, func() (io.ReadCloser, int64, error) {
 			return nil, 0, errDisk
 		})
 		require.ErrorIs(t, err, errDisk)
@@ -153,13 +153,13 @@ func TestRestoreOutlastsRequestTimeout(t *testing.T) {
 		open := func() (io.ReadCloser, int64, error) {
 			return io.NopCloser(bytes.NewReader(content)), int64(len(content)), nil
 		}
-		done, err := c.RestoreBackup(t.Context(), RestoreWish{}, open)
+		done, err := c.RestoreBackup(t.Context(), RestoreOptions{}, open)
 		require.NoError(t, err)
 		require.Equal(t, int64(4), done.Number)
 		stuck.Store(true)
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		_, err = c.RestoreBackup(ctx, RestoreWish{}, open)
+		_, err = c.RestoreBackup(ctx, RestoreOptions{}, open)
 		require.ErrorIs(t, err, ErrOutcomeUnknown)
 		require.NoError(t, ctx.Err(), "the call ends before the context")
 	})

@@ -27,11 +27,6 @@ func NewToken() Token {
 	return Token(tokenPrefix + hex.EncodeToString(secret[:]))
 }
 
-// MintToken is the former name of [NewToken].
-//
-// Deprecated: use [NewToken].
-func MintToken() Token { return NewToken() }
-
 // TokenGrant describes the permissions of an access token.
 type TokenGrant struct {
 	// Name identifies the caller in logs and audit records.

@@ -81,9 +81,3 @@ func anyCanLead(supporters []uint, failed uint, majority int) bool {
 func (s Status) LinkIsBroken(from, to string) bool {
 	return slices.ContainsFunc(s.BrokenLinks, func(l BrokenLink) bool { return l.From == from && l.To == to })
 }
-
-// Tolerance returns how many more voters can fail before the quorum is lost. voters is the total
-// number of voters, and silent is the number that have already failed.
-//
-// Deprecated: Use [Status.FailureTolerance], which also counts sealed voters and broken links.
-func Tolerance(voters, silent int) int { return max(0, voters-silent-(voters/2+1)) }

@@ -105,10 +105,3 @@ func wasRevoked(view *fsm.View, id string) bool {
 	}
 	return false
 }
-
-// LogDenied logs err if it comes from a denied request.
-//
-// Deprecated: Use [Gate.LogAttempt], which also names the operation.
-func (g *Gate) LogDenied(err error, requestID string, log *slog.Logger) {
-	g.LogAttempt(err, Attempt{RequestID: requestID}, log)
-}

@@ -198,13 +198,6 @@ func podOfUser(user string) (p *fsmpb.Pod, valid bool) {
 // LogAttempt is [Gate.LogAttempt].
 func (h *Holders) LogAttempt(err error, a Attempt, log *slog.Logger) { h.gate.LogAttempt(err, a, log) }
 
-// LogDenied logs err if it comes from a denied request.
-//
-// Deprecated: Use [Holders.LogAttempt], which also names the operation.
-func (h *Holders) LogDenied(err error, requestID string, log *slog.Logger) {
-	h.LogAttempt(err, Attempt{RequestID: requestID}, log)
-}
-
 // RecordUse records that the caller's access token, if it has one, is in use. Requests for
 // signatures must not call it, because it takes a lock that all callers share.
 func (h Holder) RecordUse() {

@@ -120,21 +120,6 @@ func (s *Service) Summary(c access.Caller) (leader string, items int) {
 	return last.facts.Cluster.Leader, items
 }
 
-// PodProblems returns the codes of the attention items about keys that the caller sees, by their
-// object, such as NAMESPACE/POD. Unlike [Service.Attention], it omits no item when many pods have
-// the same problem. Its result can be up to a second old.
-//
-// Deprecated: use [Service.Health], which has the items of each pod.
-func (s *Service) PodProblems(c access.Caller) map[string][]string {
-	codes := make(map[string][]string)
-	for it := range s.current(time.Second).items.For(&c) {
-		if it.Kind.Area == wire.AreaKeys {
-			codes[it.Object] = append(codes[it.Object], it.Kind.Code)
-		}
-	}
-	return codes
-}
-
 // SilentKeys returns the set of public keys, as raw bytes, that wire.Duties.SilentKeys counts. The
 // caller must not change it.
 func (s *Service) SilentKeys() map[string]bool { return s.current(time.Second).facts.Silent.Keys }

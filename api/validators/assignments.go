@@ -20,19 +20,13 @@ import (
 //     It leaves out keys in quarantine.
 //  3. The format depends on the Accept header, and a cache must revalidate the answer.
 
-// WantsHTML reports whether the request prefers HTML to the formats of [Assignments].
+// WantsHTML reports whether the request prefers HTML to the formats of [SearchAssignments].
 func WantsHTML(r *http.Request) bool {
 	return negotiate(r.Header.Get("Accept")) == httpserver.HTMLType
 }
 
-// Assignments lists which pod holds which public key, as plain text or JSON.
-func Assignments(c *httpserver.Call) (httpserver.Answer, error) {
-	unfiltered := func(all iter.Seq[shares.Holding]) iter.Seq[shares.Holding] { return all }
-	return SearchAssignments(c, unfiltered)
-}
-
-// SearchAssignments is like [Assignments], but lists only what search selects from all that the
-// caller may read.
+// SearchAssignments lists which pod holds which public key, as plain text or JSON. It lists only
+// what search selects from all that the caller may read.
 func SearchAssignments(
 	c *httpserver.Call,
 	search func(iter.Seq[shares.Holding]) iter.Seq[shares.Holding],

@@ -185,14 +185,6 @@ func pauseSigning(c *httpserver.Call, body wire.PauseRequest) (httpserver.Answer
 	return httpserver.OK(answer), nil
 }
 
-// Unstoppable is like [PodsWithKeystores], but returns only the names of the pods.
-//
-// Deprecated: Use [PodsWithKeystores], because a later pod can have the same name.
-func Unstoppable(view *fsm.View, targets ...*fsmpb.PauseTarget) (keys int, pods []string) {
-	keys, withUIDs := PodsWithKeystores(view, targets...)
-	return keys, namesOfPods(withUIDs)
-}
-
 func namesOfPods(pods []wire.PodWithPausedKeys) (names []string) {
 	for _, p := range pods {
 		if name := format.PodName(p.Namespace, p.Pod); !slices.Contains(names, name) {

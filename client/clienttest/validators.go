@@ -153,24 +153,6 @@ func (c *Cluster) ImportKeys(secrets ...*validator.SecretKey) {
 	}
 }
 
-// Import imports a key without its secret. If a pod is assigned that key, its request fails with
-// status 500. Import uses only the fields Pubkey and State. The key is quarantined unless State is
-// free.
-//
-// Deprecated: use [Cluster.ImportKeys].
-func (c *Cluster) Import(key wire.Key) {
-	pubkey := hexutil.MustDecode(key.Pubkey)
-	c.state.Must(fsmpb.NewCommand(&fsmpb.ImportKeys{
-		Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey, Sealed: []byte("no secret")}},
-	}))
-	if key.State == wire.KeyStateFree {
-		c.state.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
-			Pubkey: pubkey, Fence: c.state.View().Key(pubkey).GetFence(),
-			Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "root"},
-		}))
-	}
-}
-
 // Adopt makes the cluster act as if it had found an existing deposit on the chain for the seed's
 // key with index n.
 func (c *Cluster) Adopt(n uint64) {

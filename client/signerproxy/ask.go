@@ -62,7 +62,7 @@ func (p *Proxy) askInTurn(ctx context.Context, r *http.Request, body []byte, m r
 
 // ask repeats a request until a node answers or ctx ends.
 func (p *Proxy) ask(ctx context.Context, r *http.Request, body []byte, m requestSummary) (*answer, error) {
-	pauses := sleep.Backoff{First: firstPause, Max: maxPause}
+	pauses := sleep.Backoff(firstPause, maxPause)
 	for {
 		a, err := p.askAll(ctx, r, body, m)
 		if err == nil {
@@ -70,7 +70,7 @@ func (p *Proxy) ask(ctx context.Context, r *http.Request, body []byte, m request
 			// not retried here either.
 			return a, gatewayError(r, a)
 		}
-		if sleep.For(ctx, pauses.Next()) != nil {
+		if sleep.For(ctx, pauses.NextBackOff()) != nil {
 			return nil, err
 		}
 	}

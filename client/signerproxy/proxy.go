@@ -31,11 +31,6 @@ import (
 // status 400.
 const MaxRequest = 32 << 20
 
-// MaxBody is a body length in bytes that the proxy always accepts.
-//
-// Deprecated: The limit is [MaxRequest].
-const MaxBody = 16 << 20
-
 const (
 	// maxAnswer is the maximum length of a response in bytes. It is enough for a list of 100,000
 	// public keys.

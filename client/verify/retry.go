@@ -86,8 +86,7 @@ func (e *endpoint) backOff(ctx context.Context, attempt int, cause error) error 
 	if e.retrying != nil {
 		e.retrying(cause)
 	}
-	backoff := sleep.Backoff{First: cmp.Or(e.pause, time.Second), Max: requestTimeout}
-	pause := backoff.After(attempt)
+	pause := sleep.PauseAfter(attempt, cmp.Or(e.pause, time.Second), requestTimeout)
 	if refusal, ok := errors.AsType[*outside.Refusal](cause); ok {
 		pause = max(pause, refusal.Pause)
 	}

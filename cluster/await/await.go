@@ -4,6 +4,8 @@ package await
 import (
 	"context"
 	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
 )
 
 const interval = 50 * time.Millisecond
@@ -18,18 +20,15 @@ func Until(ctx context.Context, limit time.Duration, timeoutErr error, check fun
 
 // Poll calls check repeatedly until it returns true or an error, or until ctx ends.
 func Poll(ctx context.Context, check func() (bool, error)) error {
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
-	for {
-		if done, err := check(); done || err != nil {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-ticker.C:
-		}
+	var err error
+	ended := wait.PollUntilContextCancel(ctx, interval, true, func(context.Context) (done bool, _ error) {
+		done, err = check()
+		return done || err != nil, nil
+	})
+	if ended != nil {
+		return context.Cause(ctx)
 	}
+	return err
 }
 
 // For calls check repeatedly until it returns true. If the time limit passes first, For returns

@@ -118,7 +118,7 @@ func (s *Shipper) Run(ctx context.Context) error {
 	if s.stream != nil {
 		s.stream.stopping = ctx.Done()
 	}
-	retry := sleep.Backoff{First: firstRetry, Max: maxRetry}
+	retry := sleep.Backoff(firstRetry, maxRetry)
 	for ctx.Err() == nil {
 		view := s.cfg.View()
 		changes := view.WatchAudit()
@@ -126,7 +126,7 @@ func (s *Shipper) Run(ctx context.Context) error {
 		s.logFailure(err)
 		switch {
 		case err != nil:
-			_ = sleep.For(ctx, retry.Next())
+			_ = sleep.For(ctx, retry.NextBackOff())
 			continue
 		case more:
 			continue

@@ -9,8 +9,7 @@ import (
 
 // backoffAfter returns the backoff after the given number of consecutive failures, counted from 1.
 func (c *Config) backoffAfter(failures int) time.Duration {
-	backoff := sleep.Backoff{First: c.RetryMin, Max: c.RetryMax}
-	return sleep.Jitter(backoff.After(failures))
+	return sleep.Jitter(sleep.PauseAfter(failures, c.RetryMin, c.RetryMax))
 }
 
 // acquire blocks until it can take a slot of the semaphore slots, or until ctx ends.

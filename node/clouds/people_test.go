@@ -189,7 +189,7 @@ func testSuspension(t *testing.T, s *scene) {
 		for _, name := range names {
 			want.Holders = append(want.Holders, Person{Subject: "id-" + name, Email: name + "@example.org"})
 		}
-		require.Equal(t, []Sweep{want}, d.SweepSuspended(t.Context(), s.View()))
+		require.Equal(t, []Sweep{want}, d.SweepSuspendedAfter(t.Context(), s.View(), noteNothing))
 	}
 	sweep(&fsmpb.SetSuspension{Email: "nina@example.org"}, 2, "nina", "nina")
 	require.False(t, s.holds("nina"))
@@ -218,8 +218,10 @@ func testSuspensionByDriftCheck(t *testing.T, s *scene) {
 	s.setSuspension(&fsmpb.SetSuspension{Subject: "id-nina"})
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	require.NotNil(t, d.SweepSuspended(ended, s.View())[0].Problem)
+	require.NotNil(t, d.SweepSuspendedAfter(ended, s.View(), noteNothing)[0].Problem)
 	s.lead(frequentDriftChecks)
 	s.awaitNoAccess(nina)
 	s.eventually(func() bool { return !s.holds("nina") }, "c", "her account should be deleted")
 }
+
+func noteNothing([]Person) error { return nil }

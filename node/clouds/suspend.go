@@ -22,9 +22,9 @@ import (
 // caches an accepted token for 10 seconds.
 const unbindTimeout = 2 * time.Second
 
-// Sweep is the result of [Controller.SweepSuspended] in one Kubernetes cluster. A sweep is a drift
-// check (a comparison of the cluster's objects with the desired ones) that runs at once to delete
-// the accounts of suspended people.
+// Sweep is the result of [Controller.SweepSuspendedAfter] in one Kubernetes cluster. A sweep is a
+// drift check (a comparison of the cluster's objects with the desired ones) that runs at once to
+// delete the accounts of suspended people.
 type Sweep struct {
 	Provider, Cluster string
 	// Deleted is the number of service accounts that were deleted.
@@ -41,15 +41,13 @@ type Sweep struct {
 // suspend some of these people, and the same sweep then deletes their accounts too.
 type NoteHolders func([]Person) error
 
-// SweepSuspended deletes the service accounts of suspended people in each cluster that can have
-// some. Every drift check does the same, so nothing is lost if this call fails or never happens.
-func (c *Controller) SweepSuspended(ctx context.Context, view *fsm.View) []Sweep {
-	return c.SweepSuspendedAfter(ctx, view, func([]Person) error { return nil })
-}
-
-// SweepSuspendedAfter is [Controller.SweepSuspended], but deletes nothing in a cluster until note
-// has succeeded. An account's annotations link a person's email address to her OIDC subject. note
-// can store that link first, so that it is not lost if the leader dies after deleting the account.
+// SweepSuspendedAfter deletes the service accounts of suspended people in each cluster that can
+// have some. Every drift check does the same, so nothing is lost if this call fails or never
+// happens.
+//
+// It deletes nothing in a cluster until note has succeeded. An account's annotations link a
+// person's email address to her OIDC subject. note can store that link first, so that it is not
+// lost if the leader dies after deleting the account.
 func (c *Controller) SweepSuspendedAfter(ctx context.Context, view *fsm.View, note NoteHolders) []Sweep {
 	var results []Sweep
 	history := newIdentityHistory(view)

@@ -52,8 +52,6 @@ type Link struct {
 	peer     *protocolListener
 	terms    *protocolListener
 
-	raftEnded chan struct{}
-
 	// ctx ends when the link is closed.
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -120,7 +118,6 @@ func Serve(l net.Listener, advertise string, security *Security) (*Link, error) 
 	k.raft = newProtocolListener(k)
 	k.peer = newProtocolListener(k)
 	k.terms = newProtocolListener(k)
-	k.raftEnded = make(chan struct{}, 1)
 	k.ctx, k.cancel = context.WithCancel(context.Background())
 	k.running.Go(k.accept)
 	return k, nil

@@ -16,11 +16,6 @@ const (
 	probeTime = 10 * time.Millisecond
 )
 
-// RaftEnded returns a channel that receives a value after an incoming Raft connection has closed.
-//
-// Deprecated: Use a connection from [Link.DialTerms], which also shows which member has exited.
-func (k *Link) RaftEnded() <-chan struct{} { return k.raftEnded }
-
 // Refuses reports whether a member's port refuses connections. A connection that the other side
 // closes at once counts as refused, because a proxy in front of a closed port behaves that way. A
 // timeout does not count, because the member may still be running.

@@ -13,7 +13,7 @@ import (
 // RaftLayer returns the stream layer that carries Raft's requests for the node with this ID. It
 // dials addresses of the form ID@host:port.
 func (k *Link) RaftLayer(nodeID string, log *slog.Logger) raft.StreamLayer {
-	return &streamLayer{protocolListener: k.raft, nodeID: nodeID, log: log, ended: k.raftEnded}
+	return &streamLayer{protocolListener: k.raft, nodeID: nodeID, log: log}
 }
 
 // ServeTerms serves other members' queries for this node's Raft term, until the link is closed. It
@@ -48,24 +48,6 @@ type streamLayer struct {
 	*protocolListener
 	nodeID string
 	log    *slog.Logger
-	// ended is signaled when an accepted connection is closed. It may be nil.
-	ended chan<- struct{}
-}
-
-// acceptedConn wraps an incoming connection, so that closing the connection sends a signal on a
-// channel. Raft closes a connection only after it has answered the last request on it.
-type acceptedConn struct {
-	*linkConn
-	ended chan<- struct{}
-}
-
-// Close implements net.Conn.
-func (a acceptedConn) Close() error {
-	select {
-	case a.ended <- struct{}{}:
-	default:
-	}
-	return a.linkConn.Close()
 }
 
 // Accept implements net.Listener. When a peer connects, it names the node ID that it wants to
@@ -77,7 +59,7 @@ func (s *streamLayer) Accept() (net.Conn, error) {
 			return nil, err
 		}
 		if c.target == s.nodeID {
-			return acceptedConn{c, s.ended}, nil
+			return c, nil
 		}
 		s.log.Warn("connection meant for another node", "asked", c.target, "node", s.nodeID)
 		_ = c.Close()

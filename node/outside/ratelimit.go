@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cenkalti/backoff/v7"
+
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -25,13 +27,13 @@ const (
 // rateLimit holds back the requests to a service that has asked for a pause.
 type rateLimit struct {
 	mu      sync.Mutex
-	backoff sleep.Backoff
+	backoff backoff.ExponentialBackOff
 	until   time.Time
 	cause   Refusal
 }
 
 func newRateLimit(firstPause time.Duration) *rateLimit {
-	return &rateLimit{backoff: sleep.Backoff{First: cmp.Or(firstPause, BriefPause), Max: maxBackoff}}
+	return &rateLimit{backoff: sleep.Backoff(cmp.Or(firstPause, BriefPause), maxBackoff)}
 }
 
 // allow returns nil when a request may be sent.
@@ -70,7 +72,7 @@ func (l *rateLimit) record(refusal *Refusal, header http.Header) {
 		// Requests that were in flight together count as one failure.
 		refusal.Pause = max(retryAfter, l.cause.Pause)
 	} else {
-		refusal.Pause = max(retryAfter, l.backoff.Next())
+		refusal.Pause = max(retryAfter, l.backoff.NextBackOff())
 	}
 	l.until = now.Add(refusal.Pause)
 	l.cause = *refusal

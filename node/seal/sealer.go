@@ -274,7 +274,7 @@ func (s *Sealer) identify(ctx context.Context, view *fsm.View) {
 // Run opens the keyring whenever it changes, until the context ends. It retries failures with
 // exponential backoff.
 func (s *Sealer) Run(ctx context.Context, views func() *fsm.View) error {
-	retry := sleep.Backoff{First: retryFirst, Max: retryMax}
+	retry := sleep.Backoff(retryFirst, retryMax)
 	loggedState := ""
 	loggedUnavailable := ""
 	for ctx.Err() == nil {
@@ -286,7 +286,7 @@ func (s *Sealer) Run(ctx context.Context, views func() *fsm.View) error {
 		s.identify(ctx, view)
 		pause := checkInterval
 		if err != nil {
-			pause = retry.Next()
+			pause = retry.NextBackOff()
 		} else {
 			retry.Reset()
 		}

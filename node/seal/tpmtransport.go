@@ -34,13 +34,13 @@ func openTPM(ctx context.Context, device string) (transport.TPMCloser, error) {
 	if socket {
 		open = openSocket
 	}
-	retry := sleep.Backoff{First: time.Millisecond, Max: 100 * time.Millisecond}
+	retry := sleep.Backoff(time.Millisecond, 100*time.Millisecond)
 	for {
 		tpm, err := open(ctx, path)
 		if !errors.Is(err, syscall.EBUSY) && !errors.Is(err, syscall.EAGAIN) {
 			return tpm, err
 		}
-		if sleep.For(ctx, retry.Next()) != nil {
+		if sleep.For(ctx, retry.NextBackOff()) != nil {
 			return nil, fmt.Errorf("the TPM is busy: %w", err)
 		}
 	}
@@ -91,7 +91,7 @@ func (s *tpmSocket) Send(command []byte) ([]byte, error) {
 
 // retryTPM repeats a command while the TPM is busy.
 func retryTPM(ctx context.Context, send func() ([]byte, error)) ([]byte, error) {
-	retry := sleep.Backoff{First: time.Millisecond, Max: time.Second}
+	retry := sleep.Backoff(time.Millisecond, time.Second)
 	for {
 		answer, err := send()
 		if err != nil {
@@ -104,7 +104,7 @@ func retryTPM(ctx context.Context, send func() ([]byte, error)) ([]byte, error) 
 		if binary.BigEndian.Uint32(answer[6:]) != uint32(tpm2.TPMRCRetry) {
 			return answer, nil
 		}
-		if err := sleep.For(ctx, retry.Next()); err != nil {
+		if err := sleep.For(ctx, retry.NextBackOff()); err != nil {
 			return nil, fmt.Errorf("the TPM is busy: %w", err)
 		}
 	}

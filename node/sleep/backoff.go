@@ -3,33 +3,24 @@ package sleep
 import (
 	"math/rand/v2"
 	"time"
+
+	"github.com/cenkalti/backoff/v7"
 )
 
-// Backoff computes the pauses between attempts. The first pause is First, and each further one is
-// twice as long, up to Max.
-type Backoff struct {
-	First, Max time.Duration
-
-	failures int
+// Backoff returns pauses between attempts that begin with first, and double up to longest.
+func Backoff(first, longest time.Duration) backoff.ExponentialBackOff {
+	return backoff.ExponentialBackOff{InitialInterval: min(first, longest), MaxInterval: longest, Multiplier: 2}
 }
 
-// After returns the pause after this many consecutive failures, counted from 1.
-func (b *Backoff) After(failures int) time.Duration {
-	doublings := max(0, failures-1)
-	if b.First > b.Max>>doublings {
-		return b.Max
+// PauseAfter returns the pause of a [Backoff] after this many failures in a row, counted from 1.
+func PauseAfter(failures int, first, longest time.Duration) time.Duration {
+	pauses := Backoff(first, longest)
+	pause := pauses.NextBackOff()
+	for n := 1; n < failures && pause < longest; n++ {
+		pause = pauses.NextBackOff()
 	}
-	return b.First << doublings
+	return pause
 }
-
-// Next counts a failure, and returns the pause that follows it.
-func (b *Backoff) Next() time.Duration {
-	b.failures++
-	return b.After(b.failures)
-}
-
-// Reset forgets the failures.
-func (b *Backoff) Reset() { b.failures = 0 }
 
 // Jitter shortens a pause at random by up to half, so that callers that failed together do not
 // retry together.

@@ -9,13 +9,9 @@ import (
 
 func TestBackoffDoublesUpToItsMaximum(t *testing.T) {
 	t.Parallel()
-	b := Backoff{First: time.Second, Max: 5 * time.Second}
-	for _, seconds := range []float64{1, 2, 4} {
-		require.InDelta(t, seconds, b.Next().Seconds(), 0)
+	const longest = 5 * time.Second
+	for failures, seconds := range map[int]time.Duration{0: 1, 1: 1, 2: 2, 3: 4, 4: 5, 200: 5} {
+		require.Equal(t, seconds*time.Second, PauseAfter(failures, time.Second, longest), failures)
 	}
-	for range 200 {
-		require.Equal(t, b.Max, b.Next(), "the pause must not overflow")
-	}
-	b.Reset()
-	require.Equal(t, b.First, b.Next())
+	require.Equal(t, longest, PauseAfter(1, time.Hour, longest))
 }

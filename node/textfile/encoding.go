@@ -2,91 +2,45 @@ package textfile
 
 import (
 	"bytes"
-	"encoding/binary"
+	"cmp"
 	"fmt"
 	"io"
-	"unicode/utf16"
 	"unicode/utf8"
 
+	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 )
 
 // Mark is the byte-order mark in UTF-8.
 const Mark = "\ufeff"
 
-// invalid is the value that the decoder uses for bytes that do not encode a character.
-const invalid rune = -1
+// HasMark reports whether the bytes begin with the byte-order mark of UTF-8 or UTF-16.
+func HasMark(raw []byte) bool { return bytes.HasPrefix(raw, []byte(Mark)) || isUTF16(raw) }
 
-type encoding struct {
-	mark  string
-	unit  int // unit is the size of a code unit in bytes.
-	order binary.ByteOrder
+func isUTF16(raw []byte) bool {
+	return bytes.HasPrefix(raw, []byte("\xff\xfe")) || bytes.HasPrefix(raw, []byte("\xfe\xff"))
 }
 
-// encodingOf detects the encoding from the byte-order mark, and assumes UTF-8 if there is none. It
-// needs the first four bytes of the text.
-func encodingOf(start []byte) encoding {
-	for _, e := range [...]encoding{
-		// UTF-32 comes first, because its little-endian mark begins with the mark of UTF-16.
-		{"\xff\xfe\x00\x00", 4, binary.LittleEndian},
-		{"\x00\x00\xfe\xff", 4, binary.BigEndian},
-		{"\xff\xfe", 2, binary.LittleEndian},
-		{"\xfe\xff", 2, binary.BigEndian},
-		{Mark, 1, nil},
-	} {
-		if bytes.HasPrefix(start, []byte(e.mark)) {
-			return e
-		}
-	}
-	return encoding{unit: 1}
-}
-
-// HasMark reports whether the bytes begin with a byte-order mark.
-func HasMark(raw []byte) bool { return encodingOf(raw).mark != "" }
-
-// next returns the first character and its size, which is 0 if the character is incomplete.
-func (e *encoding) next(src []byte) (r rune, size int) {
-	switch {
-	case len(src) < e.unit, e.unit == 1 && !utf8.FullRune(src):
-		return invalid, 0
-	case e.unit == 1:
-		r, size = utf8.DecodeRune(src)
-		if r == utf8.RuneError && size == 1 {
-			r = invalid
-		}
-		return r, size
-	case e.unit == 4:
-		return rune(e.order.Uint32(src)), 4 //nolint:gosec // the caller checks the range
-	}
-	r = rune(e.order.Uint16(src))
-	if !utf16.IsSurrogate(r) {
-		return r, 2
-	}
-	if len(src) < 4 {
-		return invalid, 0
-	}
-	r = utf16.DecodeRune(r, rune(e.order.Uint16(src[2:])))
-	if r == utf8.RuneError {
-		r = invalid
-	}
-	return r, 4
-}
-
-// decoder converts one text to UTF-8 and rejects invalid bytes. The decoders of x/text would
-// replace them silently, which would change a secret.
+// decoder converts one text to UTF-8 with [unicode.BOMOverride], which never fails. So that no
+// secret changes silently, decoder refuses the traces of a wrong encoding: invalid UTF-8, NUL, and
+// U+FFFD in place of invalid UTF-16.
 type decoder struct {
-	transform.NopResetter
-	encoding
+	transform.Transformer
 
 	// unixLines converts CRLF and CR to LF.
-	unixLines bool
-	previous  rune
-	lines     int
+	unixLines    bool
+	begun, utf16 bool
+	previous     rune
+	lines        int
+}
+
+func newDecoder(unixLines bool) *decoder {
+	return &decoder{Transformer: unicode.BOMOverride(transform.Nop), unixLines: unixLines}
 }
 
 // NewReader returns a reader that converts a stream of any length to UTF-8 with LF line endings, as
 // [Document] does.
-func NewReader(r io.Reader) io.Reader { return transform.NewReader(r, &decoder{unixLines: true}) }
+func NewReader(r io.Reader) io.Reader { return transform.NewReader(r, newDecoder(true)) }
 
 // all decodes a complete text. It allocates its buffer only once, so that no stray copy of a secret
 // stays in memory.
@@ -98,32 +52,30 @@ func (d *decoder) all(raw []byte) ([]byte, error) {
 		clear(text)
 		return nil, err
 	}
+	clear(text[n:])
 	return text[:n], nil
 }
 
 // Transform implements transform.Transformer.
 func (d *decoder) Transform(dst, src []byte, atEOF bool) (written, read int, err error) {
-	if d.unit == 0 {
-		if len(src) < 4 && !atEOF {
-			return 0, 0, transform.ErrShortSrc
-		}
-		d.encoding = encodingOf(src)
-		read = len(d.mark)
+	if !d.begun {
+		d.utf16 = isUTF16(src)
+		d.begun = len(src) >= 2
 	}
-	for read < len(src) {
-		r, size := d.next(src[read:])
-		switch {
-		case size == 0 && !atEOF:
-			return written, read, transform.ErrShortSrc
-		case r == 0 || !utf8.ValidRune(r):
-			return written, read, d.refuse(src[read:])
-		case len(dst)-written < utf8.UTFMax:
-			return written, read, transform.ErrShortDst
+	decoded, read, err := d.Transformer.Transform(dst, src, atEOF)
+	for rest := dst[:decoded]; len(rest) > 0; {
+		if !utf8.FullRune(rest) && (!atEOF || err != nil) {
+			// Only UTF-8 can be cut here, and its bytes are those of src.
+			return written, read - len(rest), cmp.Or(err, transform.ErrShortSrc)
 		}
-		read += size
+		r, size := utf8.DecodeRune(rest)
+		if r == 0 || r == utf8.RuneError && (size == 1 || d.utf16) {
+			return written, read, d.refuse(rest)
+		}
+		rest = rest[size:]
 		written += d.write(dst[written:], r)
 	}
-	return written, read, nil
+	return written, read, err
 }
 
 func (d *decoder) write(dst []byte, r rune) int {
@@ -143,10 +95,10 @@ func (d *decoder) write(dst []byte, r rune) int {
 func (d *decoder) refuse(rest []byte) error {
 	reason := "it may use a legacy code page"
 	switch {
-	case d.unit > 1:
-		reason = fmt.Sprintf("it has a UTF-%d byte-order mark, but its content has another encoding", 8*d.unit)
 	case bytes.IndexByte(rest, 0) >= 0:
-		reason = "it may be a binary file, or UTF-32 or UTF-16 without a byte-order mark"
+		reason = "it may be a binary file, UTF-32, or UTF-16 without a byte-order mark"
+	case d.utf16:
+		reason = "it has a UTF-16 byte-order mark, but a character is damaged or has another encoding"
 	}
 	return fmt.Errorf("%w (line %d): %s: save it as UTF-8", ErrEncoding, d.lines+1, reason)
 }

@@ -18,7 +18,7 @@ import (
 
 func TestAllFormsGiveOneText(t *testing.T) {
 	t.Parallel()
-	line := strings.Repeat("灯", 3000) + "ä\ufffd\U0001F511 x"
+	line := strings.Repeat("灯", 3000) + "ä\U0001F511 x"
 	for name, saved := range texttest.Forms(t, line) {
 		text, err := Decode([]byte(saved))
 		require.NoError(t, err, name)
@@ -49,6 +49,9 @@ func FuzzStreamEqualsDocument(f *testing.F) {
 		require.NoError(t, streamErr)
 		require.Equal(t, whole, streamed)
 		require.True(t, utf8.Valid(whole))
+		if !isUTF16(raw) && !bytes.ContainsRune(raw, '\r') {
+			require.Equal(t, strings.TrimPrefix(string(raw), Mark), string(whole), "UTF-8 must stay as it is")
+		}
 	})
 }
 

@@ -54,11 +54,11 @@ func ReadAll(r io.Reader, name string, limit int) ([]byte, error) {
 }
 
 // Decode converts raw to UTF-8 and returns it in a new slice. It accepts UTF-8 with and without a
-// byte-order mark, and UTF-16 and UTF-32 with one. Trailing line ends and blank lines are removed;
-// other trailing blanks are kept, since they can be part of a password. Errors are ErrEmpty or wrap
+// byte-order mark, and UTF-16 with one. Trailing line ends and blank lines are removed; other
+// trailing blanks are kept, since they can be part of a password. Errors are ErrEmpty or wrap
 // ErrEncoding.
 func Decode(raw []byte) ([]byte, error) {
-	text, err := new(decoder).all(raw)
+	text, err := newDecoder(false).all(raw)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +72,7 @@ func Decode(raw []byte) ([]byte, error) {
 // Document converts raw to UTF-8 for a parser, such as a JSON or YAML parser. It accepts the same
 // encodings as [Decode], but converts every line ending to LF and trims nothing. Errors wrap
 // ErrEncoding.
-func Document(raw []byte) ([]byte, error) { return (&decoder{unixLines: true}).all(raw) }
+func Document(raw []byte) ([]byte, error) { return newDecoder(true).all(raw) }
 
 // ReadDocument reads a file of at most MaxDocument bytes and decodes it with [Document]. Errors
 // name the file.

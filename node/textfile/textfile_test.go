@@ -34,7 +34,11 @@ func TestDecodeTrimsMarksAndLineEnds(t *testing.T) {
 		"UTF-16 without a mark":    {"p\x00a\x00", "", ErrEncoding},
 		"UTF-16 with half a unit":  {"\xff\xfep\x00a", "", ErrEncoding},
 		"half of a surrogate pair": {"\xff\xfe\x3d\xd8a\x00", "", ErrEncoding},
-		"UTF-32 beyond Unicode":    {"\xff\xfe\x00\x00p\x00\x11\x00", "", ErrEncoding},
+		"UTF-32, little endian":    {"\xff\xfe\x00\x00p\x00\x00\x00", "", ErrEncoding},
+		"UTF-32, big endian":       {"\x00\x00\xfe\xff\x00\x00\x00p", "", ErrEncoding},
+		"U+FFFD in UTF-16":         {"\xff\xfep\x00\xfd\xff", "", ErrEncoding},
+		"U+FFFD in UTF-8":          {"\ufeffp\ufffd", "p\ufffd", nil},
+		"a code page with a mark":  {"\ufeffcaf\xe9s", "", ErrEncoding},
 	} {
 		text, err := Decode([]byte(c.raw))
 		require.ErrorIs(t, err, c.err, name)

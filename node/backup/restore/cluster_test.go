@@ -174,7 +174,7 @@ func (c *cluster) restore(file []byte, w restore.Options) error {
 	if err := f.Check(leader.View(), w); err != nil {
 		return err
 	}
-	if err := f.Examine(leader.View()); err != nil {
+	if _, err := f.Foresee(leader.View(), restore.Options{}); err != nil {
 		return err
 	}
 	_, err = f.Restore(c.t.Context(), leader,

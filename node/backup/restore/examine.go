@@ -33,17 +33,11 @@ var ErrNoMemory = errors.New("not enough memory for a restore")
 // Raft log. The decoded state takes another two to three times its size.
 const memoryFactor = 5
 
-// Examine checks that the state in the backup can be restored, and must be called before
-// [File.Restore]. It rejects a state that no cluster could run with ([fsm.CheckBackup]). It also
-// rejects a state that would exceed this process's memory limit, because all members decode the
-// state at the same moment and would all run out of memory.
-func (f *File) Examine(view *fsm.View) error {
-	_, err := f.Foresee(view, Options{})
-	return err
-}
-
-// Foresee makes the same checks as [File.Examine]. It also returns a preview of the state that a
-// restore with these options would produce.
+// Foresee checks that the state in the backup can be restored, and returns the state that a restore
+// with these options would produce. It must be called before [File.Restore]. It rejects a state
+// that no cluster could run with ([fsm.ForeseeRestore]). It also rejects a state that would exceed
+// this process's memory limit, because all members decode the state at the same moment and would
+// all run out of memory.
 func (f *File) Foresee(view *fsm.View, opts Options) (*fsm.View, error) {
 	if err := f.checkMemory(); err != nil {
 		return nil, err

@@ -81,7 +81,7 @@ func TestRestoreChecksTheBackupFirst(t *testing.T) {
 		r.memory = func() uint64 { return c.memory }
 		f := receive(t, r, c.file)
 		f.examined = false
-		if err := f.Examine(c.view); c.want != nil {
+		if _, err := f.Foresee(c.view, Options{}); c.want != nil {
 			require.ErrorIs(t, err, c.want, name)
 		} else {
 			require.NoError(t, err, name)

@@ -111,7 +111,7 @@ func New(folder string, log *slog.Logger) *Restorer {
 type File struct {
 	Manifest backup.Manifest
 	Trailer  backup.Trailer
-	// [File.Examine] sets these fields to the secrets that a restore would discard: the public keys
+	// [File.Foresee] sets these fields to the secrets that a restore would discard: the public keys
 	// of imported keys, and the fingerprint of the seed.
 	DiscardedImports [][]byte
 	DiscardedSeed    string

@@ -175,14 +175,14 @@ func (s *Schedule) Run(ctx context.Context) error {
 
 func (s *Schedule) runSession(ctx context.Context, view func() *fsm.View) {
 	start := sessionStart{time.Now(), view().Meta().GetAppliedIndex()}
-	retry := sleep.Backoff{First: retryFirst, Max: retryMax}
+	retry := sleep.Backoff(retryFirst, retryMax)
 	for ctx.Err() == nil {
 		due, err := s.backUpIfDue(ctx, view(), start)
 		switch {
 		case ctx.Err() != nil:
 			return
 		case err != nil:
-			pause := retry.Next()
+			pause := retry.NextBackOff()
 			s.recordFailure(err, pause)
 			due = time.Now().Add(pause)
 		default:

@@ -30,15 +30,6 @@ const (
 	stepLabel = "label"
 )
 
-// InstallNamespace is [Cluster.ApplyNamespace] for a namespace without annotations.
-//
-// Deprecated: Use [Cluster.ApplyNamespace].
-func (c *Cluster) InstallNamespace(
-	ctx context.Context, want Record, name string, labels map[string]string,
-) (Progress, error) {
-	return c.ApplyNamespace(ctx, want, kubeclient.ApplyMeta{Name: name, Labels: labels})
-}
-
 // ApplyNamespace takes the next step toward creating a namespace with these labels and annotations.
 // If we created the namespace earlier, it updates them instead. Done does not imply success: for
 // example, another party's namespace is left as it is. The [Progress] says what was actually set.

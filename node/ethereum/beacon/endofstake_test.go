@@ -176,12 +176,12 @@ func TestIncomingStakeIsReadFromBothQueues(t *testing.T) {
 	}
 	r.give(pathDeposits, "["+deposit(targetKey, 5)+","+deposit(sourceKey, 100)+","+deposit(targetKey, 7)+"]")
 	r.give(pathConsolidations, `[{"source_index":"0","target_index":"1"},{"source_index":"1","target_index":"9"}]`)
-	in, err := r.exits().Incoming(t.Context(), targetKey)
+	in, err := incomingOf(t, r.exits(), targetKey)
 	require.NoError(t, err)
 	require.Equal(t, Incoming{DepositsGwei: 12, Sources: map[validator.PublicKey]uint64{sourceKey: 32e9}}, in)
 
 	r.fail(pathDeposits, http.StatusInternalServerError)
-	in, err = r.exits().Incoming(t.Context(), targetKey)
+	in, err = incomingOf(t, r.exits(), targetKey)
 	require.Len(t, in.Sources, 1, "one queue does not hide the other")
 	require.ErrorContains(t, err, "pending_deposits")
 }
@@ -202,4 +202,10 @@ func TestAnyBeaconNodeCanAnnounceAForkAfterGloas(t *testing.T) {
 	updated.fail(spec, http.StatusInternalServerError)
 	_, err := old.exits().ForkAfterGloas(t.Context())
 	require.Error(t, err)
+}
+
+func incomingOf(t *testing.T, e *Exits, pubkey validator.PublicKey) (Incoming, error) {
+	t.Helper()
+	all, err := e.IncomingOf(t.Context(), []*fsmpb.Key{{Pubkey: pubkey[:]}})
+	return all[pubkey], err
 }

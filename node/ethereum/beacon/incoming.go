@@ -24,12 +24,6 @@ type Incoming struct {
 	Sources map[validator.PublicKey]uint64
 }
 
-// Incoming is [Exits.IncomingOf] for one key.
-func (e *Exits) Incoming(ctx context.Context, pubkey validator.PublicKey) (Incoming, error) {
-	all, err := e.IncomingOf(ctx, []*fsmpb.Key{{Pubkey: pubkey[:]}})
-	return all[pubkey], err
-}
-
 // IncomingOf reads the queues of deposits and consolidations once for all keys. On mainnet that can
 // take seconds. If it fails, it still returns what it has found, so that a timeout on one queue
 // does not hide the other queue's entries.

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cenkalti/backoff/v7"
 	"github.com/ethereum/go-ethereum/common"
 
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
@@ -45,7 +46,7 @@ type endpoint struct {
 	// problem says why the client is skipped. It is empty if the client is usable.
 	problem string
 	retryAt time.Time // retryAt is the end of the backoff after a failure.
-	backoff sleep.Backoff
+	backoff backoff.ExponentialBackOff
 	logged  bool // logged is set once problem was logged.
 }
 
@@ -67,7 +68,7 @@ func NewClients(
 			c.URL = fmt.Sprintf("%s (%d)", c.URL, hosts[c.Host])
 			c.Host = fmt.Sprintf("%s (%d)", c.Host, hosts[c.Host])
 		}
-		s.list = append(s.list, &endpoint{client: c, backoff: sleep.Backoff{First: minBackoff, Max: maxBackoff}})
+		s.list = append(s.list, &endpoint{client: c, backoff: sleep.Backoff(minBackoff, maxBackoff)})
 	}
 	return s, nil
 }
@@ -150,7 +151,7 @@ func (s *Clients) updateStatuses(ctx context.Context, list []*endpoint, contract
 func (e *endpoint) fail(problem string, now time.Time) {
 	e.responded = false
 	e.problem = problem
-	e.retryAt = now.Add(e.backoff.Next())
+	e.retryAt = now.Add(e.backoff.NextBackOff())
 }
 
 func (s *Clients) skipLagging() {

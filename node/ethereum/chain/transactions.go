@@ -55,19 +55,6 @@ func Transactions(
 	return nil, fmt.Errorf("no execution client serves block %s: %w", common.Hash(blockHash), errors.Join(failures...))
 }
 
-// LastTransaction returns the last transaction of a block.
-//
-// Deprecated: Use [Transactions], because a builder can also pay earlier in the block.
-func LastTransaction(
-	ctx context.Context, services *outside.Services, urls []string, blockHash [32]byte,
-) (Transaction, error) {
-	list, err := Transactions(ctx, services, urls, blockHash)
-	if len(list) == 0 {
-		return Transaction{}, err
-	}
-	return list[len(list)-1], nil
-}
-
 func (c *Client) transactions(ctx context.Context, hash common.Hash) ([]Transaction, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()

@@ -36,9 +36,6 @@ func TestTransactionsOfABlock(t *testing.T) {
 		{From: from(0), To: account, Input: "note"},
 		{From: from(1), To: contract, ToContract: true, Empty: true},
 	}, got)
-	last, err := chain.LastTransaction(t.Context(), nil, []string{c.Front.URL}, hash)
-	require.NoError(t, err)
-	require.Equal(t, got[1], last)
 
 	c.Pay(chaintest.AccountKey(0), account, chaintest.Ether(0), nil)
 	got, err = read(c.Backend.Commit())

@@ -34,7 +34,7 @@ func (x *Index) Run(ctx context.Context, view func() *fsm.View) error {
 		return nil
 	}
 	u := &updater{indexer: x, view: view, log: x.log}
-	retry := sleep.Backoff{First: firstIdleRetry, Max: maxIdleRetry}
+	retry := sleep.Backoff(firstIdleRetry, maxIdleRetry)
 	var waiter chan<- struct{}
 	for ctx.Err() == nil {
 		complete, err := u.update(ctx)
@@ -48,7 +48,7 @@ func (x *Index) Run(ctx context.Context, view func() *fsm.View) error {
 		case x.cfg.IdlePoll == 0:
 			_ = sleep.For(ctx, x.cfg.Poll)
 		case err != nil:
-			waiter = x.idle(ctx, retry.Next())
+			waiter = x.idle(ctx, retry.NextBackOff())
 		default:
 			retry.Reset()
 			waiter = x.idle(ctx, x.cfg.IdlePoll)

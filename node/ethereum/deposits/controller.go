@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cenkalti/backoff/v7"
 	"github.com/ethereum/go-ethereum/common"
 
 	"github.com/keysteward/keysteward/fsm"
@@ -62,7 +63,7 @@ type Controller struct {
 	// caughtUp is set if the last iteration ran all its steps, with a complete index and a chain
 	// that advances.
 	caughtUp  bool
-	idleRetry sleep.Backoff
+	idleRetry backoff.ExponentialBackOff
 	// importsChecked is the number of the newest final block when checkImports last looked up the
 	// deposits of imported keys.
 	importsChecked uint64
@@ -118,7 +119,7 @@ func (c *Controller) Run(ctx context.Context, s Session) error {
 	c.thirdParty = thirdPartySearch{}
 	c.head = headWatch{}
 	c.offersChecked = [2]uint64{}
-	c.idleRetry = sleep.Backoff{First: c.cfg.Poll, Max: maxIdleRetry}
+	c.idleRetry = sleep.Backoff(c.cfg.Poll, maxIdleRetry)
 	for ctx.Err() == nil {
 		view := s.View()
 		started := c.cfg.Now()

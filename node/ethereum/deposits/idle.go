@@ -32,7 +32,7 @@ func (c *Controller) waitWhileIdle(ctx context.Context, s Session, before *fsm.V
 	if c.caughtUp && c.failures == 0 {
 		c.idleRetry.Reset()
 	} else {
-		pause = c.idleRetry.Next()
+		pause = c.idleRetry.NextBackOff()
 	}
 	ctx, cancel := context.WithTimeout(ctx, pause-c.cfg.Poll)
 	defer cancel()

@@ -186,14 +186,6 @@ func checkConditions(role conditions.Operation, pubkey validator.PublicKey, fact
 	return nil
 }
 
-// ExitObstacle describes the validator's pending partial withdrawal, or returns "" if there is
-// none. While such a withdrawal is pending, the beacon chain accepts neither an exit of any kind
-// nor a consolidation.
-func (v Validator) ExitObstacle() string {
-	pending := conditions.Facts{PendingGwei: v.PendingGwei, LastPendingEpoch: v.LastPendingEpoch, Open: v.Open}
-	return conditions.Refusal(conditions.Exit, pending)
-}
-
 func (v Validator) excessWarning(addedGwei uint64) string {
 	most := v.Credentials.MaxEffectiveGwei()
 	if v.BalanceGwei+v.IncomingGwei+addedGwei <= most {

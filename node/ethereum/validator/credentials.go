@@ -48,18 +48,6 @@ func CompoundingCredentials(address [20]byte) Credentials {
 	return withAddress(compoundingPrefix, address)
 }
 
-// ParseCredentials converts 32 bytes to credentials and validates them with Check.
-func ParseCredentials(raw []byte) (Credentials, error) {
-	if len(raw) != len(Credentials{}) {
-		return Credentials{}, fmt.Errorf("%w: %d bytes, expected %d", ErrCredentials, len(raw), len(Credentials{}))
-	}
-	credentials := Credentials(raw)
-	if err := credentials.Check(); err != nil {
-		return Credentials{}, err
-	}
-	return credentials, nil
-}
-
 // Check rejects an unknown prefix, nonzero bytes between the prefix and the address, and the zero
 // address. A stake with such credentials is lost.
 func (c Credentials) Check() error {

@@ -24,9 +24,7 @@ func TestWithdrawalCredentialsAreDerived(t *testing.T) {
 	for _, credentials := range []Credentials{
 		BLSCredentials(key), AddressCredentials(testAddress), CompoundingCredentials(testAddress),
 	} {
-		parsed, err := ParseCredentials(credentials[:])
-		require.NoError(t, err)
-		require.Equal(t, credentials, parsed)
+		require.NoError(t, credentials.Check())
 	}
 }
 
@@ -34,9 +32,6 @@ func TestBadCredentials(t *testing.T) {
 	t.Parallel()
 	address := "219ab540356cbb839cbe05303d7705fa219ab540"
 	for name, text := range map[string]string{
-		"empty":              "",
-		"short":              "01" + strings.Repeat("00", 10) + address,
-		"long":               "01" + strings.Repeat("00", 12) + address,
 		"prefix 3":           "03" + strings.Repeat("00", 11) + address,
 		"prefix 255":         "ff" + strings.Repeat("00", 11) + address,
 		"padding":            "01" + strings.Repeat("00", 10) + "01" + address,
@@ -47,26 +42,9 @@ func TestBadCredentials(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			_, err := ParseCredentials(unhex(text))
-			require.ErrorIs(t, err, ErrCredentials)
+			require.ErrorIs(t, Credentials(unhex(text)).Check(), ErrCredentials)
 		})
 	}
-}
-
-func FuzzParseCredentials(f *testing.F) {
-	good := AddressCredentials(testAddress)
-	f.Add(good[:])
-	f.Add([]byte{})
-	f.Add(make([]byte, 32))
-	f.Fuzz(func(t *testing.T, raw []byte) {
-		credentials, err := ParseCredentials(raw)
-		if err != nil {
-			require.ErrorIs(t, err, ErrCredentials)
-			return
-		}
-		require.Equal(t, raw, credentials[:])
-		require.LessOrEqual(t, raw[0], byte(2))
-	})
 }
 
 func TestAddressesFollowEIP55(t *testing.T) {

@@ -19,7 +19,7 @@ const MaxSize = 256 << 10
 // Decode returns the text of a kubeconfig in UTF-8, from any format that [Unwrap] accepts. It
 // rejects a kubeconfig that is larger than [MaxSize].
 func Decode(data []byte) ([]byte, error) {
-	const maxCharBytes = 4 // A character has 4 bytes in UTF-32.
+	const maxCharBytes = 2 // An ASCII character has 2 bytes in UTF-16.
 	// The factor 3/2 leaves room for base64 and its line breaks.
 	if len(data) > maxCharBytes*MaxSize*3/2 {
 		return nil, tooLarge()

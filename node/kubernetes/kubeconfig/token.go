@@ -17,21 +17,9 @@ func TokenValidity(token string) (issued, expires time.Time) {
 	return claimTime(claims.Issued), claimTime(claims.Expires)
 }
 
-// TokenAccount returns the name of the service account that a token is for, without verifying it.
-// It is empty for other tokens.
-func TokenAccount(token string) string {
-	account, isAccount := strings.CutPrefix(claimsOf(token).Subject, "system:serviceaccount:")
-	if !isAccount {
-		return ""
-	}
-	_, name, _ := strings.Cut(account, ":")
-	return name
-}
-
 type tokenClaims struct {
 	Issued  float64 `json:"iat"`
 	Expires float64 `json:"exp"`
-	Subject string  `json:"sub"`
 }
 
 func claimsOf(token string) (claims tokenClaims) {

@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -27,33 +26,19 @@ var supported = []string{"api/wire", "client", "client/clienttest", "client/keys
 func TestReleasedGoAPIStays(t *testing.T) {
 	t.Parallel()
 	compiled := map[string]string{}
-	for _, line := range goList(t, "-export", "-deps", "-f", "{{.ImportPath}}\t{{.Export}}", ".", "./client/...") {
+	for _, line := range goList(t, "-export", "-deps", "-f", "{{.ImportPath}}\t{{.Export}}", "./client/...") {
 		path, file, _ := strings.Cut(line, "\t")
 		compiled[path] = file
 	}
-	shipped := slices.Concat(goList(t, "-deps", "."), goList(t, "./client/..."))
-	slices.Sort(shipped)
 	packages := importer.ForCompiler(token.NewFileSet(),
 		"gc", func(path string) (io.ReadCloser, error) { return os.Open(compiled[path]) })
 	var lines []string
-	var renames []rename
-	moved := movedTypes{}
-	for _, path := range slices.Compact(shipped) {
-		if !strings.HasPrefix(path, module) || isInternal(path) {
-			continue
-		}
-		p, err := packages.Import(path)
+	for _, path := range supported {
+		p, err := packages.Import(module + path)
 		require.NoError(t, err)
-		moved.add(p)
-		if slices.Contains(supported, strings.TrimPrefix(path, module)) {
-			lines = append(lines, exported(p)...)
-			renames = append(renames, renamesIn(p)...)
-		}
+		lines = append(lines, exported(p)...)
 	}
-	for i, line := range lines {
-		lines[i] = moved.underPublicNames(line)
-	}
-	interfaces.Check(t, "go.txt", append(lines, underFormerNames(t, lines, renames)...))
+	interfaces.Check(t, "go.txt", lines)
 }
 
 // goList returns the lines that go list prints in the root of the module.
@@ -68,61 +53,6 @@ func goList(t *testing.T, args ...string) []string {
 }
 
 func isInternal(path string) bool { return slices.Contains(strings.Split(path, "/"), "internal") }
-
-// rename is a type that keeps its former name as an alias.
-type rename struct{ path, former, name string }
-
-func renamesIn(p *types.Package) (list []rename) {
-	for _, former := range p.Scope().Names() {
-		alias, isType := p.Scope().Lookup(former).(*types.TypeName)
-		if !isType || !alias.IsAlias() {
-			continue
-		}
-		if named, isNamed := types.Unalias(alias.Type()).(*types.Named); isNamed && named.Obj().Pkg() == p {
-			list = append(list, rename{strings.TrimPrefix(p.Path(), module), former, named.Obj().Name()})
-		}
-	}
-	return list
-}
-
-// underFormerNames returns the released lines that are still true, because a type in them is an
-// alias of the renamed one.
-func underFormerNames(t *testing.T, lines []string, renames []rename) (still []string) {
-	t.Helper()
-	released, err := os.ReadFile("go.txt")
-	require.NoError(t, err)
-	for line := range strings.Lines(string(released)) {
-		line = strings.TrimSpace(line)
-		now := line
-		for _, r := range renames {
-			if strings.HasPrefix(line, r.path+": ") && strings.Contains(line, r.former) {
-				now = regexp.MustCompile(`\b`+r.former+`\b`).ReplaceAllString(now, r.name)
-			}
-		}
-		if now != line && slices.Contains(lines, now) {
-			still = append(still, line)
-		}
-	}
-	return still
-}
-
-func TestRenamedTypesKeepTheirFormerNames(t *testing.T) {
-	t.Parallel()
-	const (
-		former = "client: method Client.RestoreBackup(context.Context, RestoreWish, "
-		name   = "client: method " +
-			"Client.RestoreBackup(context.Context, RestoreOptions, "
-	)
-	released, err := os.ReadFile("go.txt")
-	require.NoError(t, err)
-	_, rest, found := strings.Cut(string(released), former)
-	require.True(t, found)
-	rest, _, _ = strings.Cut(rest, "\n")
-	renames := []rename{{"client", "RestoreWish", "RestoreOptions"}}
-	require.Equal(t, []string{former + rest}, underFormerNames(t, []string{name + rest}, renames))
-	require.Empty(t, underFormerNames(t, []string{name + "int)"}, renames), "with other parameters")
-	require.Empty(t, underFormerNames(t, []string{name + rest}, nil), "without an alias")
-}
 
 // exported describes the exported API of a package, one line for each name.
 func exported(p *types.Package) (lines []string) {

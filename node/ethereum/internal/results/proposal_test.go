@@ -9,19 +9,6 @@ import (
 
 var slotTime = time.Unix(1000, 0)
 
-func TestDeprecatedPredicatesFollowTheState(t *testing.T) {
-	t.Parallel()
-	for want, r := range map[[3]bool]*Record{
-		{true, false, true}:   {},
-		{true, false, false}:  {SkippedSync: skippedSyncEpochs},
-		{false, false, false}: {GoesLast: true, Lost: Losses{Count: 1}},
-		{true, true, false}:   {Lost: Losses{Count: 2}},
-		{false, true, false}:  {SkippedBlocks: skippedBlocks},
-	} {
-		require.Equal(t, want, [3]bool{r.MayGoFirst(), r.FailsProposals(), r.IsSound()}, "%+v", r)
-	}
-}
-
 func TestBlockThatATwinAlsoHadClearsNoPod(t *testing.T) {
 	t.Parallel()
 	var a, b Record

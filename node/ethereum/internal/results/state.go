@@ -63,20 +63,3 @@ func StateOf(r *Record) State {
 		return Sound
 	}
 }
-
-// MayGoFirst reports whether the pod does not go last and does not skip blocks.
-//
-// Deprecated: use GoesLast and [Record.SkipsBlocks].
-func (r *Record) MayGoFirst() bool { return !r.GoesLast && StateOf(r).May().BeAwaited }
-
-// FailsProposals reports whether the pod is known to lose or to skip blocks. One lost block does
-// not show that.
-//
-// Deprecated: use Lost and [Record.SkipsBlocks].
-func (r *Record) FailsProposals() bool { return !StateOf(r).May().Replace }
-
-// IsSound reports whether the pod does not go last, and has no known fault with the keys that it
-// uses.
-//
-// Deprecated: use GoesLast and [Record.Faults].
-func (r *Record) IsSound() bool { return !r.GoesLast && StateOf(r) == Sound }

@@ -119,6 +119,7 @@ func (l *wordlist) nearest(folded string, abbreviated bool) (indexes []int) {
 }
 
 // editDistance counts added, missing, wrong and swapped letters (optimal string alignment).
+// Package smetrics counts bytes and no swaps, so it would suggest other words.
 //
 //nolint:gosec // nearest bounds the lengths
 func editDistance(a, b []rune) int {

@@ -47,10 +47,6 @@ type Config struct {
 	// Transactions returns the transactions of the execution block with this hash. It is optional:
 	// without it, the watcher cannot tell whether a builder has paid for a block.
 	Transactions func(ctx context.Context, blockHash [32]byte) ([]Transaction, error)
-	// LastTransaction returns only the last transaction of the block.
-	//
-	// Deprecated: Set Transactions, because a builder can also pay earlier in the block.
-	LastTransaction func(ctx context.Context, blockHash [32]byte) (Transaction, error)
 	// HTTP is optional.
 	HTTP *http.Client
 	// Logger and Metrics are optional.
@@ -89,12 +85,6 @@ func (c Config) withDefaults() Config {
 	}
 	if c.HTTP == nil {
 		c.HTTP = &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, IdleConnTimeout: 2 * Epoch}}
-	}
-	if lookUp := c.LastTransaction; c.Transactions == nil && lookUp != nil {
-		c.Transactions = func(ctx context.Context, blockHash [32]byte) ([]Transaction, error) {
-			last, err := lookUp(ctx, blockHash)
-			return []Transaction{last}, err
-		}
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
