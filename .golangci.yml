@@ -53,7 +53,7 @@ linters:
           deny: [{pkg: github.com/keysteward/keysteward/fsm, desc: "Raft's adaptations and the data folder do not know the state machine"}]
         beacon-client:
           list-mode: lax
-          files: ["${config-path}/node/ethereum/beacon/internal/{beaconapi,confirm}/*.go"]
+          files: ["${config-path}/node/ethereum/beacon/{beaconapi,confirm}/*.go"]
           deny: [{pkg: github.com/keysteward/keysteward/fsm, desc: "what a beacon node says does not depend on the cluster's state"}]
         # The client knows the API's types and leaf packages, not the server. So do those leaves.
         client:
@@ -120,7 +120,7 @@ linters:
           files: [$all, "!$test", "!${config-path}/**test/**.go"]
           deny:
             - {pkg: github.com/keysteward/keysteward/api/apitest, desc: "only tests may import it: it encrypts nothing"}
-            - {pkg: github.com/keysteward/keysteward/api/overview/internal/facts/factstest, desc: "only tests may import it"}
+            - {pkg: github.com/keysteward/keysteward/api/overview/facts/factstest, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/client/clienttest, desc: "only tests may import it: it contains the server"}
             - {pkg: github.com/keysteward/keysteward/cluster/test, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/fsm/fsmtest, desc: "only tests may import it"}

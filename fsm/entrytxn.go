@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/fsm/internal/memdb"
 )
 
 // entryTxn is the transaction that applies one log entry. It consists of a write transaction on the

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/fsm/internal/memdb"
 )
 
 // These are the indexes. An index other than indexID may be partial: it omits the rows that do not

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/fsm/internal/memdb"
 )
 
 // Each case breaks one invariant, and Check must report it. The other tests rely on Check.

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/fsm/internal/memdb"
 )
 
 // dueKeys counts the keys of a pool that are already paid for and are expected to become available.

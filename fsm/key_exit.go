@@ -3,7 +3,7 @@ package fsm
 import (
 	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/fsm/internal/memdb"
 	"github.com/keysteward/keysteward/fsm/signerreason"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/fsm/internal/memdb"
 )
 
 // supplyChanges says where a command may have changed the supply of keys or the demand for them. It

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/fsm/internal/memdb"
 )
 
 // These names are reserved, so no named pool can have them.

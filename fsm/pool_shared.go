@@ -10,7 +10,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/fsm/internal/memdb"
 	"github.com/keysteward/keysteward/fsm/signerreason"
 )
 

@@ -6,7 +6,7 @@ import (
 	"iter"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/fsm/internal/memdb"
 )
 
 func termsKey(t *fsmpb.DepositTerms) []byte {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/fsm/internal/memdb"
 )
 
 // rowByID returns the row with this id, or nil if there is none. No row has an empty id.

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/fsm/internal/memdb"
 )
 
 // maxRecord is the maximum length of a snapshot record, in bytes. It is enough for an allocation of

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/fsm/internal/memdb"
 )
 
 // table is a table whose rows have the type T. The functions in rows.go take it, so a row of

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/fsm/internal/memdb"
 )
 
 // View is an immutable snapshot of the state at one applied index. It is cheap to create and safe

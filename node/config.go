@@ -11,9 +11,9 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/datadir"
 	"github.com/keysteward/keysteward/node/failpoint"
 	"github.com/keysteward/keysteward/node/internal/consensus"
-	"github.com/keysteward/keysteward/node/internal/datadir"
 	"github.com/keysteward/keysteward/node/tracing"
 )
 
@@ -25,7 +25,7 @@ type Config struct {
 	// DataDir holds the log, the snapshots and the node's ID.
 	DataDir string
 	// MinFreeDisk is the required free disk space in bytes. With less space, the node is not ready,
-	// and it leads only if no other member can. 0 means [DefaultMinFreeDisk] or 5 % of the disk,
+	// and it leads only if no other member can. 0 means [datadir.DefaultMinFreeDisk] or 5 % of the disk,
 	// whichever is less. A negative number disables the check.
 	MinFreeDisk int64
 	// SnapshotsKept is the number of snapshots that stay on disk. 0 means [DefaultSnapshotsKept].

@@ -17,13 +17,13 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/node/internal/datadir"
+	"github.com/keysteward/keysteward/node/datadir"
 	"github.com/keysteward/keysteward/node/raftlog"
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
 // Kinds of damage to the files of a stopped node, and the errors at its next start.
-// internal/datadir/DESIGN.md has the same table.
+// datadir/DESIGN.md has the same table.
 func TestDamagedDataIsRefused(t *testing.T) {
 	t.Parallel()
 	whole := sharedFolder(t)
@@ -174,7 +174,7 @@ func TestDamagedDataIsRefused(t *testing.T) {
 				damage.do(t, path)
 				before := tree(t, path)
 				err := openDamaged(t, path)
-				require.True(t, isAny(err, ErrDamaged, ErrForeignFolder), "%v", err)
+				require.True(t, isAny(err, datadir.ErrDamaged, datadir.ErrForeignFolder), "%v", err)
 				require.ErrorContains(t, err, damage.say)
 				require.ErrorContains(t, err, "docs/runbook.md#a-disk-is-lost")
 				require.Equal(t, before, tree(t, path), "the folder was changed")
@@ -255,8 +255,8 @@ func TestDamageIsSeenWhileReading(t *testing.T) {
 		var l raft.Log
 		require.NoError(t, s.GetLog(index-1, &l))
 		require.NoError(t, failed)
-		require.ErrorIs(t, s.GetLog(index, &l), ErrDamaged)
-		require.ErrorIs(t, failed, ErrDamaged)
+		require.ErrorIs(t, s.GetLog(index, &l), datadir.ErrDamaged)
+		require.ErrorIs(t, failed, datadir.ErrDamaged)
 		require.ErrorIs(t, s.GetLog(index+1000, &l), raft.ErrLogNotFound)
 	})
 }
@@ -280,7 +280,7 @@ func TestUnreadableFilesAreNotDamaged(t *testing.T) {
 				require.NoError(t, os.Remove(file))
 				require.NoError(t, os.Mkdir(file, 0o700)) // not readable for root either
 				err := openDamaged(t, path)
-				require.NotErrorIs(t, err, ErrDamaged)
+				require.NotErrorIs(t, err, datadir.ErrDamaged)
 				require.ErrorContains(t, err, file)
 				require.NotContains(t, err.Error(), "empty data folder")
 			})
@@ -299,7 +299,7 @@ func TestRecoverWithDamagedEntriesBelowTheSnapshot(t *testing.T) {
 			return errors.Join(db.Set(entryKey(5), []byte("garbage"), nil),
 				db.Set(entryKey(snapshotIndex), []byte("garbage"), nil))
 		})
-		require.ErrorIs(t, verified(m.cfg.DataDir), ErrDamaged)
+		require.ErrorIs(t, verified(m.cfg.DataDir), datadir.ErrDamaged)
 		before := m.inspect()
 		require.True(t, m.journal.Has("index=5 "))
 		require.NotNil(t, before.View.Member(probe))
@@ -310,12 +310,12 @@ func TestRecoverWithDamagedEntriesBelowTheSnapshot(t *testing.T) {
 			return db.Set(entryKey(snapshotIndex+1), []byte("garbage"), nil)
 		})
 		_, err := worse.recover("")
-		require.ErrorIs(t, err, ErrDamaged)
+		require.ErrorIs(t, err, datadir.ErrDamaged)
 		gone := *m
 		gone.cfg.DataDir = copyFolder(t, m.cfg.DataDir)
 		inLog(t, gone.cfg.DataDir, func(db *pebble.DB) error { return db.Delete(entryKey(snapshotIndex+1), nil) })
 		_, err = gone.recover("")
-		require.ErrorIs(t, err, ErrDamaged)
+		require.ErrorIs(t, err, datadir.ErrDamaged)
 
 		_, err = m.recover("")
 		require.NoError(t, err)

@@ -5,41 +5,12 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/keysteward/keysteward/node/datadir"
 	"github.com/keysteward/keysteward/node/format"
-	"github.com/keysteward/keysteward/node/internal/datadir"
 )
-
-// These are the errors of the data folder. Package datadir describes each.
-var (
-	ErrDamaged       = datadir.ErrDamaged
-	ErrFolderInUse   = datadir.ErrFolderInUse
-	ErrFolderLost    = datadir.ErrFolderLost
-	ErrForeignFolder = datadir.ErrForeignFolder
-	ErrNewerFormat   = datadir.ErrNewerFormat
-	ErrNoData        = datadir.ErrNoData
-	ErrNotOwner      = datadir.ErrNotOwner
-	ErrOutdatedCopy  = datadir.ErrOutdatedCopy
-)
-
-// Tests kill a process at these points while it upgrades its data folder.
-const (
-	PointStableMissing   = datadir.PointStableMissing
-	PointStableUncounted = datadir.PointStableUncounted
-	PointStableCounts    = datadir.PointStableCounts
-)
-
-// PointCopyMarked is where tests kill a process that has just marked its folder as an outdated
-// copy.
-const PointCopyMarked = datadir.PointMarked
-
-// DefaultMinFreeDisk is the free space required on large disks, in bytes.
-const DefaultMinFreeDisk = datadir.DefaultMinFreeDisk
-
-// Disk measures the free space of the data folder. It is a prometheus.Collector.
-type Disk = datadir.Disk
 
 // Disk returns the monitor that measures the free space of the data folder.
-func (n *Node) Disk() *Disk { return n.disk }
+func (n *Node) Disk() *datadir.Disk { return n.disk }
 
 func (n *Node) spaceCheck() Check {
 	ok, detail := n.disk.Condition()
@@ -57,7 +28,7 @@ func (n *Node) DiskHangs() error {
 		n.cfg.DataDir, waited.Round(100*time.Millisecond))
 }
 
-// FolderLost returns an error that wraps [ErrFolderLost] if the data folder was replaced
+// FolderLost returns an error that wraps [datadir.ErrFolderLost] if the data folder was replaced
 // since the node opened it. Nothing may be written into the new folder.
 func (n *Node) FolderLost() error { return n.folder.Lost() }
 
@@ -85,7 +56,7 @@ func (n *Node) stopWithoutFolder(ctx context.Context, lost error) {
 func (n *Node) StopAsCopy(recorded string) {
 	n.link.Isolate()
 	n.fail(datadir.WithNextStep(
-		fmt.Errorf("%w: another process runs as %s at %s", ErrOutdatedCopy, n.ID(), recorded)))
+		fmt.Errorf("%w: another process runs as %s at %s", datadir.ErrOutdatedCopy, n.ID(), recorded)))
 	if err := n.folder.MarkOutdated(); err != nil {
 		n.log.Error("cannot mark data folder as a copy: start no node from it before keysteward cluster recover",
 			"folder", n.cfg.DataDir, "error", err)

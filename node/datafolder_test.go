@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/atomicfile"
+	"github.com/keysteward/keysteward/node/datadir"
 	"github.com/keysteward/keysteward/node/raftlog"
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
@@ -97,16 +98,16 @@ func TestLeaderStopsWithoutItsDataFolder(t *testing.T) {
 				case <-time.After(patience):
 					require.Fail(t, "it goes on")
 				}
-				require.ErrorIs(t, failure, ErrFolderLost)
+				require.ErrorIs(t, failure, datadir.ErrFolderLost)
 				require.ErrorContains(t, failure, says)
 				require.ErrorContains(t, failure, "docs/runbook.md#a-disk-is-lost")
 				require.False(t, disk(t, old.Node).OK)
 				require.NotSame(t, old, c.leader(old))
 				c.agreeWithout(old)
-				require.ErrorIs(t, old.folder.RecordJoining("c0de"), ErrFolderLost)
+				require.ErrorIs(t, old.folder.RecordJoining("c0de"), datadir.ErrFolderLost)
 				_, err := old.folder.Snapshots.Create(1, 9, 9,
 					old.raft.GetConfiguration().Configuration(), 1, &raft.InmemTransport{})
-				require.ErrorIs(t, err, ErrFolderLost)
+				require.ErrorIs(t, err, datadir.ErrFolderLost)
 				old.down()
 				after, _ := os.ReadDir(folder)
 				require.Len(t, after, len(left), "something was written into the folder")

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/atomicfile"
+	"github.com/keysteward/keysteward/node/datadir"
 	"github.com/keysteward/keysteward/node/raftlog"
 	"github.com/keysteward/keysteward/node/stablestore"
 	"github.com/keysteward/keysteward/node/test/rafttest"
@@ -164,7 +165,7 @@ func TestDamageOfTermAndVoteIsRefused(t *testing.T) {
 				damage.do(t, path)
 				before := tree(t, path)
 				err := openDamaged(t, path)
-				require.ErrorIs(t, err, ErrDamaged)
+				require.ErrorIs(t, err, datadir.ErrDamaged)
 				require.ErrorContains(t, err, damage.say)
 				require.ErrorContains(t, err, "docs/runbook.md#a-disk-is-lost")
 				require.Equal(t, before, tree(t, path), "the folder was changed")
@@ -180,8 +181,8 @@ func TestFolderOfNewerVersionIsRefused(t *testing.T) {
 		put(t, path, formatFile, "3\n")
 		before := tree(t, path)
 		err := openDamaged(t, path)
-		require.ErrorIs(t, err, ErrNewerFormat)
-		require.NotErrorIs(t, err, ErrDamaged)
+		require.ErrorIs(t, err, datadir.ErrNewerFormat)
+		require.NotErrorIs(t, err, datadir.ErrDamaged)
 		require.ErrorContains(t, err, "format 3, this version supports up to 2")
 		require.Equal(t, before, tree(t, path))
 	})

@@ -6,7 +6,7 @@
 // # Parts of a member
 //
 //	internal/consensus  the code that adapts hashicorp/raft
-//	internal/datadir    the data folder: its identity, its format, its free space
+//	datadir             the data folder: its identity, its format, its free space
 //	internal/wallclock  the comparison of the voters' clocks
 //	raftlog             the Raft log
 //	stablestore         the term and the vote

@@ -10,8 +10,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/node/datadir"
 	"github.com/keysteward/keysteward/node/internal/consensus"
-	"github.com/keysteward/keysteward/node/internal/datadir"
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/datadir"
 	"github.com/keysteward/keysteward/node/internal/consensus"
-	"github.com/keysteward/keysteward/node/internal/datadir"
 	"github.com/keysteward/keysteward/node/raftlog"
 )
 
@@ -47,7 +47,7 @@ type stoppedNode struct {
 }
 
 // Inspect reads the data folder of a stopped node and changes nothing. The error wraps
-// [ErrFolderInUse] if a node uses it and [ErrNoData] if there is nothing to inspect.
+// [datadir.ErrFolderInUse] if a node uses it and [datadir.ErrNoData] if there is nothing to inspect.
 func Inspect(dataDir string, log *slog.Logger) (Inspection, error) {
 	s, err := openStopped(dataDir, log)
 	if err != nil {
@@ -106,7 +106,7 @@ func (s *stoppedNode) read() error {
 		return err
 	}
 	if last == 0 && found.SnapshotIndex == 0 {
-		return fmt.Errorf("%s: %w", s.folder.Path(), ErrNoData)
+		return fmt.Errorf("%s: %w", s.folder.Path(), datadir.ErrNoData)
 	}
 	if err := s.replay(last); err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/internal/datadir"
+	"github.com/keysteward/keysteward/node/datadir"
 )
 
 // Configuration is the Raft configuration as this node knows it. It may not be committed

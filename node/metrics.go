@@ -12,8 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/datadir"
 	"github.com/keysteward/keysteward/node/gauge"
-	"github.com/keysteward/keysteward/node/internal/datadir"
 )
 
 type metrics struct {

@@ -13,9 +13,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/datadir"
 	"github.com/keysteward/keysteward/node/failpoint"
 	"github.com/keysteward/keysteward/node/internal/consensus"
-	"github.com/keysteward/keysteward/node/internal/datadir"
 	"github.com/keysteward/keysteward/node/internal/wallclock"
 	"github.com/keysteward/keysteward/node/link"
 )
@@ -28,7 +28,7 @@ type Node struct {
 	link    *link.Link
 	replica *raftFSM
 	raft    *consensus.Raft
-	disk    *Disk
+	disk    *datadir.Disk
 	metrics *metrics
 
 	wallClock *wallclock.Clock

@@ -15,6 +15,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/datadir"
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
@@ -78,7 +79,7 @@ func TestTwoProcessesOnOneFolder(t *testing.T) {
 		twin := newMember(t, rafttest.NewWires(), "n1")
 		twin.cfg.DataDir = m.cfg.DataDir
 		_, err := Open(twin.cfg, twin.listen())
-		require.ErrorIs(t, err, ErrFolderInUse)
+		require.ErrorIs(t, err, datadir.ErrFolderInUse)
 		require.NoError(t, m.Close())
 	})
 }

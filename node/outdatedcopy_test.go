@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/node/datadir"
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
@@ -23,7 +24,7 @@ func TestOutdatedCopyStartsOnlyAfterARecovery(t *testing.T) {
 
 		before := tree(t, m.cfg.DataDir)
 		_, err := Open(m.cfg, m.listen())
-		require.ErrorIs(t, err, ErrOutdatedCopy)
+		require.ErrorIs(t, err, datadir.ErrOutdatedCopy)
 		require.Regexp(t, "Stop both nodes.* Then run keysteward cluster recover", err.Error())
 		require.NotRegexp(t, "delete|empty|original", err.Error())
 		require.True(t, m.inspect().OutdatedCopy)
@@ -54,7 +55,7 @@ func TestOutdatedCopyJoinsNoQuorumIfItsMarkFails(t *testing.T) {
 		outdated := c.others(leader)[0]
 		require.NoError(t, os.Remove(filepath.Join(outdated.cfg.DataDir, formatFile)))
 		outdated.StopAsCopy("original.test:8300")
-		require.ErrorIs(t, <-outdated.Failed(), ErrOutdatedCopy)
+		require.ErrorIs(t, <-outdated.Failed(), datadir.ErrOutdatedCopy)
 		require.Contains(t, outdated.journal.String(), "cannot mark data folder as a copy")
 
 		ctx, cancel := context.WithTimeout(t.Context(), rafttest.Patience)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/keysteward/keysteward/node/internal/datadir"
+	"github.com/keysteward/keysteward/node/datadir"
 )
 
 // Checks returns the node's readiness checks. The node is ready if all of them pass. They are not

@@ -16,7 +16,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/internal/datadir"
+	"github.com/keysteward/keysteward/node/datadir"
 	"github.com/keysteward/keysteward/node/raftlog"
 )
 
@@ -52,7 +52,7 @@ var errNotMember = errors.New("this node is not a member according to its own da
 // Recover copies the data before it changes anything. Recover can be repeated after any failure.
 // It accepts an outdated copy, and removes its mark last.
 //
-// The error wraps [ErrNotOwner] if another user owns the data.
+// The error wraps [datadir.ErrNotOwner] if another user owns the data.
 func Recover(r Recovery) (done Recovered, err error) {
 	if err := datadir.CheckOwner(r.DataDir, os.Geteuid()); err != nil {
 		return done, err

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/datadir"
 	"github.com/keysteward/keysteward/node/raftlog"
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
@@ -53,8 +54,8 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 		session := leader.session.Load().Number()
 		eventually(t, "both have it", func() bool { return left.View().Member("two have it") != nil })
 
-		require.ErrorIs(t, err2(Inspect(left.cfg.DataDir, logTo(left.journal))), ErrFolderInUse)
-		require.ErrorIs(t, err2(left.recover("")), ErrFolderInUse)
+		require.ErrorIs(t, err2(Inspect(left.cfg.DataDir, logTo(left.journal))), datadir.ErrFolderInUse)
+		require.ErrorIs(t, err2(left.recover("")), datadir.ErrFolderInUse)
 		leader.down()
 		hash := left.View().Hash()
 		left.down()
@@ -148,11 +149,11 @@ func TestRecoverRefusesUnusableFolders(t *testing.T) {
 	rafttest.Run(t, func(t *testing.T) {
 		m := newMember(t, rafttest.NewWires(), "n1")
 		_, err := m.recover("")
-		require.ErrorIs(t, err, ErrNoData, "an empty folder")
+		require.ErrorIs(t, err, datadir.ErrNoData, "an empty folder")
 		m.open()
 		m.down()
 		_, err = m.recover("")
-		require.ErrorIs(t, err, ErrNoData, "a node that was never part of a cluster")
+		require.ErrorIs(t, err, datadir.ErrNoData, "a node that was never part of a cluster")
 
 		c := newCluster(t, 1)
 		c.done("x")

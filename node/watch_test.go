@@ -20,7 +20,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/internal/datadir"
+	"github.com/keysteward/keysteward/node/datadir"
 	"github.com/keysteward/keysteward/node/test/logtest"
 	"github.com/keysteward/keysteward/node/test/rafttest"
 	"github.com/keysteward/keysteward/node/tracing"

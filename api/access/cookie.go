@@ -12,7 +12,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/internal/problem"
 )
 
 // Cookies encrypts the values of browser cookies with AES-256-GCM. All unsealed cluster members use

@@ -15,7 +15,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 	"github.com/keysteward/keysteward/node/ratelimit"

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/node/format"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 

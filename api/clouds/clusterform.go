@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
-	"github.com/keysteward/keysteward/api/jsonbody"
-	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/internal/jsonbody"
+	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 

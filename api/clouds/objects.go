@@ -5,9 +5,9 @@ import (
 	"net/http"
 
 	"github.com/keysteward/keysteward/api/httpserver"
-	"github.com/keysteward/keysteward/api/jsonbody"
-	"github.com/keysteward/keysteward/api/naming"
-	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/internal/jsonbody"
+	"github.com/keysteward/keysteward/api/internal/naming"
+	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )

@@ -2,7 +2,7 @@ package clouds
 
 import (
 	"github.com/keysteward/keysteward/api/httpserver"
-	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/internal/problem"
 )
 
 // TurnedOff replaces each route with one that refuses every request, saying that logical clouds are

@@ -5,8 +5,8 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/keysteward/keysteward/api/jsonbody"
-	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/internal/jsonbody"
+	"github.com/keysteward/keysteward/api/internal/problem"
 )
 
 func absentFields(t reflect.Type, body *jsonbody.Object) map[string]bool {

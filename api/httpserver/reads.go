@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/fsm"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
-	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/internal/problem"
 )
 
 // instantProfiles are the profiles that are returned at once, without a recording period. The

@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 )
 
 func (s *Service) getRestore(c *httpserver.Call) (httpserver.Answer, error) {
@@ -36,7 +36,7 @@ func (s *Service) getRestore(c *httpserver.Call) (httpserver.Answer, error) {
 			r.Missing = append(r.Missing, wire.RestoreMissing{
 				Code:       "liveness",
 				Detail:     err.Error(),
-				KeysActive: errors.Is(err, beacon.ErrActive),
+				KeysActive: errors.Is(err, watcher.ErrActive),
 			})
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/health"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
@@ -35,7 +35,7 @@ type Config struct {
 	// price. Both values are in wei.
 	KeyCost   func(gasPrice *big.Int) *big.Int
 	MaxFeeWei uint64
-	Reports   *Reports
+	Reports   *facts.Reports
 	// Pools lists a caller's pools.
 	Pools func(*fsm.View, access.Caller, *shares.Shares, []shares.Coverage) []wire.Pool
 	// Gate reports which credentials are expiring, and which can take keys from several pools.
@@ -57,7 +57,7 @@ type Config struct {
 	// Epochs remembers what was signed in the latest epochs, and KeyEpochs what a key did on the
 	// chain.
 	Epochs    *epochs.Ledger
-	KeyEpochs KeyEpochs
+	KeyEpochs facts.KeyEpochs
 	// IsCurrent reports whether this node's state has caught up with the leader's. Contact with the
 	// leader does not prove that. It is nil if the state is not replicated.
 	IsCurrent func() bool

@@ -13,8 +13,8 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/api/page/static"
-	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/validators"
 )
 

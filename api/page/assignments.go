@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/api/overview"
-	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/api/page/action"
-	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/validators"
 )
 

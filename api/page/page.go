@@ -16,9 +16,9 @@ import (
 	"github.com/keysteward/keysteward/api/events"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/internal/credentials"
+	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/api/page/static"
-	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/signin"
 	"github.com/keysteward/keysteward/api/validators"
 )

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/api/overview"
-	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/shell"

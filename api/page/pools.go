@@ -5,8 +5,8 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/api/overview"
-	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/format"

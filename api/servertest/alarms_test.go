@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/api/apitest"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -83,13 +83,13 @@ var alarmScenarios = map[string]struct {
 	}},
 	"a relay pays from its own account": {"", func(w *alarmWorld) {
 		w.block.recipient = otherAddress
-		w.chain.change(func() { w.transactions = []beacon.Transaction{{From: [20]byte{3}, To: poolAddress}} })
+		w.chain.change(func() { w.transactions = []beaconapi.Transaction{{From: [20]byte{3}, To: poolAddress}} })
 		w.run(3)
 		require.Zero(w, w.day().PaymentUnknown)
 	}},
 	"a builder pays a stranger": {"block-paid-elsewhere", func(w *alarmWorld) {
 		w.block.recipient = otherAddress
-		w.chain.change(func() { w.transactions = []beacon.Transaction{{From: otherAddress, To: [20]byte{3}}} })
+		w.chain.change(func() { w.transactions = []beaconapi.Transaction{{From: otherAddress, To: [20]byte{3}}} })
 		w.run(3)
 		it := w.First("block-paid-elsewhere")
 		require.Equal(w, "A builder paid the fees of pool main to another address", it.Title)
@@ -100,7 +100,7 @@ var alarmScenarios = map[string]struct {
 		w.run(3)
 		unkept := w.day().PaymentUnknown
 		require.Positive(w, unkept)
-		w.chain.change(func() { w.transactions = []beacon.Transaction{{From: otherAddress, To: poolAddress}} })
+		w.chain.change(func() { w.transactions = []beaconapi.Transaction{{From: otherAddress, To: poolAddress}} })
 		w.run(3)
 		require.Equal(w, unkept, w.day().PaymentUnknown, "these payloads pay")
 	}},

@@ -15,9 +15,11 @@ import (
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/apitest"
 	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -43,13 +45,13 @@ type alarmWorld struct {
 	chain      *alarmChain
 	genesis    time.Time
 	slot       uint64
-	watcher    atomic.Pointer[beacon.Watcher]
+	watcher    atomic.Pointer[watcher.Watcher]
 	stopLeader func()
 	// shares is nil unless the leader tracks the pods.
 	shares *shares.Shares
 	// ofSigner and transactions are guarded by the chain's lock.
-	ofSigner     overview.Report
-	transactions []beacon.Transaction
+	ofSigner     facts.Report
+	transactions []beaconapi.Transaction
 
 	// These say what the client and the chain do from the next slot on.
 	pod                          *fsmpb.Pod
@@ -73,15 +75,15 @@ func newImportingWorld(h *harness) *alarmWorld {
 	w := &alarmWorld{
 		harness: h, genesis: time.Now(), stopLeader: func() {}, includesVotes: true, finalizes: true, publishes: true,
 		block:    simBlock{recipient: poolAddress},
-		ofSigner: overview.Report{ID: "node-a", Signer: true, Proposals: signer.ProposalLog{Since: time.Now()}},
+		ofSigner: facts.Report{ID: "node-a", Signer: true, Proposals: signer.ProposalLog{Since: time.Now()}},
 		chain:    newAlarmChain(h.T),
 	}
 	w.chain.propose(0, w.block)
 	w.changeLeader()
-	reports := overview.NewReports(w.report, inProcess(http.NotFound))
+	reports := facts.NewReports(w.report, inProcess(http.NotFound))
 	h.change(func(c *api.Config) {
 		c.Overview = overview.Config{Reports: reports, Genesis: w.genesis, Epoch: simEpoch}
-		c.Validators.Queued = func(key []byte) (beacon.QueuePlace, bool) { return w.watcher.Load().Queued(key) }
+		c.Validators.Queued = func(key []byte) (watcher.QueuePlace, bool) { return w.watcher.Load().Queued(key) }
 	})
 	// The watcher's timers, the reports and the steps of a slot must not race with each other.
 	h.advance(time.Millisecond)
@@ -119,7 +121,7 @@ func (w *alarmWorld) importKey(i uint64) {
 	}))
 }
 
-func (w *alarmWorld) report() (r overview.Report) {
+func (w *alarmWorld) report() (r facts.Report) {
 	w.chain.change(func() { r = w.ofSigner })
 	r.Chain = w.watcher.Load().Summary()
 	return r
@@ -130,15 +132,15 @@ func (w *alarmWorld) day() wire.DutyCounts { return w.overview().ChainDuties.Day
 // changeLeader replaces the watcher with one that knows only its summary.
 func (w *alarmWorld) changeLeader() {
 	w.stopLeader()
-	next, err := beacon.NewWatcher(beacon.Config{
+	next, err := watcher.New(beaconapi.Config{
 		URL: "http://127.0.0.1", Network: simNetwork, HTTP: &http.Client{Transport: w.chain},
-		Transactions: func(context.Context, [32]byte) (list []beacon.Transaction, _ error) {
+		Transactions: func(context.Context, [32]byte) (list []beaconapi.Transaction, _ error) {
 			w.chain.change(func() { list = w.transactions })
 			return list, nil
 		},
 	}, w.genesis, simSlot, simSlots)
 	require.NoError(w, err)
-	var earlier *beacon.Summary
+	var earlier *watcher.Summary
 	if former := w.watcher.Swap(next); former != nil {
 		earlier = former.Summary()
 	}
@@ -148,7 +150,7 @@ func (w *alarmWorld) changeLeader() {
 		next.SendResultsTo(w.shares.RecordChain)
 		leading.Go(func() { _ = w.shares.Run(ctx, w.node.Session()) })
 	}
-	leading.Go(func() { _ = next.Run(ctx, w.node.Session(), earlier, beacon.Span{}) })
+	leading.Go(func() { _ = next.Run(ctx, w.node.Session(), earlier, watcher.Span{}) })
 	w.stopLeader = func() {
 		cancel()
 		leading.Wait()

@@ -9,11 +9,12 @@ import (
 
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/test/timetest"
 	"github.com/keysteward/keysteward/node/textfile/texttest"
@@ -103,17 +104,17 @@ func TestAttentionToIgnoredEntries(t *testing.T) {
 func TestAttentionToReportsOfMembers(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		second := overview.NewReports(func() overview.Report {
-			return overview.Report{ID: "node-b", Signer: true, Applied: h.node.Applied()}
+		second := facts.NewReports(func() facts.Report {
+			return facts.Report{ID: "node-b", Signer: true, Applied: h.node.Applied()}
 		}, nil)
-		_, exchange := h.withReports(overview.Report{
+		_, exchange := h.withReports(facts.Report{
 			Signer:       true,
 			Applied:      h.node.Applied(),
-			Failing:      map[string]string{overview.AuthoritiesCheck: "one CA signs for members and callers"},
+			Failing:      map[string]string{facts.AuthoritiesCheck: "one CA signs for members and callers"},
 			Backups:      wire.Backups{Ahead: "backup-7"},
 			Coverage:     []shares.Coverage{{Pool: "main", Lacking: 2}},
-			Chain:        &beacon.Summary{Problem: "the beacon node has no committees"},
-			Confirmation: beacon.ConfirmReport{Needed: 1, Mode: "enforce", Views: []beacon.View{{Host: "a"}}},
+			Chain:        &watcher.Summary{Problem: "the beacon node has no committees"},
+			Confirmation: confirm.Report{Needed: 1, Mode: "enforce", Views: []confirm.View{{Host: "a"}}},
 		}, func(w http.ResponseWriter, r *http.Request) {
 			if r.Host == "b:7500" {
 				second.ServeHTTP(w, r)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -69,8 +69,8 @@ func TestStatusNotesThatNoMemberWritesAnAuditFile(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			withFakeTime(t, func(h *harness) {
-				_, exchange := h.withReports(overview.Report{WithoutAuditFile: true},
-					answersAs(map[string]overview.Report{"b:7500": {ID: "node-b", WithoutAuditFile: !otherWrites}}))
+				_, exchange := h.withReports(facts.Report{WithoutAuditFile: true},
+					answersAs(map[string]facts.Report{"b:7500": {ID: "node-b", WithoutAuditFile: !otherWrites}}))
 				exchange()
 				notes := strings.Join(h.overview().Notes, "\n")
 				require.Equal(h, !otherWrites, strings.Contains(notes, "No member writes an audit file"), notes)

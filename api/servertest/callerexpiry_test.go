@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 )
 
 // adminCertificate returns a function that sends a request with a new certificate.
@@ -30,7 +30,7 @@ func (h *harness) adminCertificate(life time.Duration) func() *httptest.Response
 func TestAdminCertificateExpiryWarnsUntilReplaced(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		reports, _ := h.withReports(overview.Report{}, http.NotFound)
+		reports, _ := h.withReports(facts.Report{}, http.NotFound)
 		use := h.adminCertificate(90 * oneDay)
 		h.advance(74 * oneDay)
 		use()
@@ -38,10 +38,10 @@ func TestAdminCertificateExpiryWarnsUntilReplaced(t *testing.T) {
 
 		// After a restart, the node learns of the certificate from another member.
 		w := httptest.NewRecorder()
-		reports.ServeHTTP(w, httptest.NewRequest(http.MethodPost, overview.ReportPath, nil))
-		other := read[overview.Report](h.T, w)
-		_, exchange := h.withReports(overview.Report{}, func(w http.ResponseWriter, r *http.Request) {
-			_ = json.NewEncoder(w).Encode(overview.Report{ID: "node-" + r.Host[:1], Uses: other.Uses})
+		reports.ServeHTTP(w, httptest.NewRequest(http.MethodPost, facts.ReportPath, nil))
+		other := read[facts.Report](h.T, w)
+		_, exchange := h.withReports(facts.Report{}, func(w http.ResponseWriter, r *http.Request) {
+			_ = json.NewEncoder(w).Encode(facts.Report{ID: "node-" + r.Host[:1], Uses: other.Uses})
 		})
 		exchange()
 		h.advance(2 * oneDay)

@@ -11,24 +11,26 @@ import (
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
 // reportSetter returns a function that replaces the node's own report, and waits until the overview
 // has it.
-func (h *harness) reportSetter() func(overview.Report) {
-	var own atomic.Pointer[overview.Report]
-	own.Store(&overview.Report{ID: "node-a"})
-	reports := overview.NewReports(func() overview.Report { return *own.Load() }, inProcess(http.NotFound))
+func (h *harness) reportSetter() func(facts.Report) {
+	var own atomic.Pointer[facts.Report]
+	own.Store(&facts.Report{ID: "node-a"})
+	reports := facts.NewReports(func() facts.Report { return *own.Load() }, inProcess(http.NotFound))
 	h.change(func(c *api.Config) { c.Overview = overview.Config{Reports: reports} })
 	h.collectReports()
 	// Items are sorted by time, so the first round must not race with the first report.
 	h.advance(time.Second)
-	return func(r overview.Report) {
+	return func(r facts.Report) {
 		r.ID = "node-a"
 		r.Signer = true
 		own.Store(&r)
@@ -42,32 +44,32 @@ func TestBlocksRaiseItemsAboutPoolsSyncDutiesAndFees(t *testing.T) {
 		const epoch = time.Minute
 		report := h.reportSetter()
 		now := time.Now()
-		stopped := beacon.Group{
-			Holder:  beacon.Holder{Pool: "a"},
-			Counts:  beacon.Counts{MissedAttestations: 4},
+		stopped := watcher.Group{
+			Holder:  watcher.Holder{Pool: "a"},
+			Counts:  watcher.Counts{MissedAttestations: 4},
 			Failing: 4,
 			Stopped: true,
 		}
-		unsynced := beacon.Group{
-			Holder:      beacon.Holder{Pool: "b"},
-			Counts:      beacon.Counts{MissedSyncMessages: 24, SyncMessages: 2},
+		unsynced := watcher.Group{
+			Holder:      watcher.Holder{Pool: "b"},
+			Counts:      watcher.Counts{MissedSyncMessages: 24, SyncMessages: 2},
 			FailingSync: 1,
 		}
-		report(overview.Report{
+		report(facts.Report{
 			Blocks: []shares.SignedBlock{{Slot: 77, Namespace: "ns", Pod: "greedy"}},
-			Chain: &beacon.Summary{
+			Chain: &watcher.Summary{
 				Epoch: 9,
 				Began: now.Add(-epoch),
 				Ended: now,
-				Pools: []beacon.Group{stopped, unsynced},
-				Pods:  []beacon.Group{stopped, unsynced},
-				Hours: []beacon.Hour{{
+				Pools: []watcher.Group{stopped, unsynced},
+				Pods:  []watcher.Group{stopped, unsynced},
+				Hours: []watcher.Hour{{
 					Start:  now.Truncate(time.Hour),
 					First:  now.Add(-5 * epoch),
 					Epochs: 3,
 					Counts: unsynced.Plus(stopped.Counts),
 				}},
-				Mispaid: []beacon.Proposal{
+				Mispaid: []watcher.Proposal{
 					{Holder: unsynced.Holder, Slot: 77, At: now, PaidTo: "0xBAD", OwedTo: "0x600D"},
 				},
 			},
@@ -94,17 +96,17 @@ func TestPodsThatStopTogetherRaiseOneItemOfEachKind(t *testing.T) {
 	withFakeTime(t, func(h *harness) {
 		h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
 		report := h.reportSetter()
-		chain := &beacon.Summary{
+		chain := &watcher.Summary{
 			Epoch: 9,
-			Pools: []beacon.Group{{Holder: beacon.Holder{Pool: "default"}, Stopped: true}},
+			Pools: []watcher.Group{{Holder: watcher.Holder{Pool: "default"}, Stopped: true}},
 		}
 		for slot, name := range []string{"a", "b"} {
 			h.remoteKeys(name, name, 1)
-			pod := beacon.Holder{Pool: "default", Namespace: "default", Pod: name}
-			chain.Pods = append(chain.Pods, beacon.Group{Holder: pod, Failing: 1})
-			chain.Missed = append(chain.Missed, beacon.Proposal{Holder: pod, Slot: uint64(slot), At: time.Now()})
+			pod := watcher.Holder{Pool: "default", Namespace: "default", Pod: name}
+			chain.Pods = append(chain.Pods, watcher.Group{Holder: pod, Failing: 1})
+			chain.Missed = append(chain.Missed, watcher.Proposal{Holder: pod, Slot: uint64(slot), At: time.Now()})
 		}
-		report(overview.Report{Chain: chain})
+		report(facts.Report{Chain: chain})
 		items := h.requireAttention("pool-stopped block-missed")
 		require.Len(h, items, 2)
 		require.Equal(h, "Pool default missed 2 blocks for the same reason, the last in slot 1", items[1].Title)
@@ -121,14 +123,14 @@ func TestOverviewShowsHowAttestationsAreConfirmed(t *testing.T) {
 	withFakeTime(t, func(h *harness) {
 		report := h.reportSetter()
 		now := time.Now()
-		confirmation := beacon.ConfirmReport{Needed: 2, Mode: beacon.Enforce, Views: []beacon.View{
-			{Host: "a", State: beacon.ViewAgrees},
-			{Host: "b", State: beacon.ViewSilent},
-			{Host: "c", State: beacon.ViewDiffers, Source: "9/0xbad"},
+		confirmation := confirm.Report{Needed: 2, Mode: confirm.Enforce, Views: []confirm.View{
+			{Host: "a", State: confirm.ViewAgrees},
+			{Host: "b", State: confirm.ViewSilent},
+			{Host: "c", State: confirm.ViewDiffers, Source: "9/0xbad"},
 		}}
 		doubtful := confirmation
-		doubtful.Unconfirmed = beacon.Doubt{First: now, Last: now, Count: 1}
-		report(overview.Report{Confirmation: doubtful, Refusals: []wire.SigningRefusals{
+		doubtful.Unconfirmed = confirm.Doubt{First: now, Last: now, Count: 1}
+		report(facts.Report{Confirmation: doubtful, Refusals: []wire.SigningRefusals{
 			{
 				Namespace: "ns",
 				Pod:       "web",
@@ -147,11 +149,11 @@ func TestOverviewShowsHowAttestationsAreConfirmed(t *testing.T) {
 			h.pageText("/ui/overview", withBearer(h.tokens[access.RoleOperator])))
 		require.Empty(h, h.overview(h.limitedToken(access.RoleViewer, []string{"ns"}, nil)).Confirmations)
 
-		confirmation.Views = []beacon.View{
-			{Host: "a", State: beacon.ViewAgrees},
-			{Host: "b", State: beacon.ViewSyncing},
+		confirmation.Views = []confirm.View{
+			{Host: "a", State: confirm.ViewAgrees},
+			{Host: "b", State: confirm.ViewSyncing},
 		}
-		report(overview.Report{Confirmation: confirmation, Refusals: []wire.SigningRefusals{
+		report(facts.Report{Confirmation: confirmation, Refusals: []wire.SigningRefusals{
 			{
 				Namespace: "ns",
 				Pod:       "web",
@@ -164,11 +166,11 @@ func TestOverviewShowsHowAttestationsAreConfirmed(t *testing.T) {
 		}})
 		require.Regexp(h, "Beacon node b counts as a vote against signing .* Wait until it has caught up",
 			h.requireAttention("attestation-refused")[0].Action)
-		confirmation.Views = []beacon.View{
-			{Host: "a", State: beacon.ViewAgrees},
-			{Host: "b", State: beacon.ViewSilent, Against: true},
+		confirmation.Views = []confirm.View{
+			{Host: "a", State: confirm.ViewAgrees},
+			{Host: "b", State: confirm.ViewSilent, Against: true},
 		}
-		report(overview.Report{Confirmation: confirmation, Refusals: []wire.SigningRefusals{
+		report(facts.Report{Confirmation: confirmation, Refusals: []wire.SigningRefusals{
 			{
 				Namespace: "ns",
 				Pod:       "web",
@@ -181,7 +183,7 @@ func TestOverviewShowsHowAttestationsAreConfirmed(t *testing.T) {
 		}})
 		require.Contains(h, h.requireAttention("attestation-refused")[0].Action, "b disputed the attestations before")
 
-		report(overview.Report{Confirmation: confirmation})
+		report(facts.Report{Confirmation: confirmation})
 		h.requireAttention("")
 	})
 }
@@ -195,24 +197,24 @@ func TestUnconfirmedVotesAreBlamedOnTheMember(t *testing.T) {
 		lasting      time.Duration
 		want         string
 	}{
-		"the pod has moved on":  {"unconfirmed", beacon.ViewAgrees, 3, 0, "attestation-unconfirmed"},
-		"the pod stays":         {"unconfirmed", beacon.ViewAgrees, 3, 2 * time.Minute, both},
-		"no member confirms":    {"unconfirmed", beacon.ViewSilent, 3, 0, both},
-		"one vote was disputed": {"unconfirmed", beacon.ViewAgrees, 2, 0, both},
-		"one late block":        {"unavailable", beacon.ViewAgrees, 3, 0, ""},
-		"a beacon node lags":    {"unavailable", beacon.ViewAgrees, 3, 2 * time.Minute, "attestation-unconfirmed"},
-		"elections":             {"unavailable", beacon.ViewAgrees, 0, 2 * time.Minute, ""},
+		"the pod has moved on":  {"unconfirmed", confirm.ViewAgrees, 3, 0, "attestation-unconfirmed"},
+		"the pod stays":         {"unconfirmed", confirm.ViewAgrees, 3, 2 * time.Minute, both},
+		"no member confirms":    {"unconfirmed", confirm.ViewSilent, 3, 0, both},
+		"one vote was disputed": {"unconfirmed", confirm.ViewAgrees, 2, 0, both},
+		"one late block":        {"unavailable", confirm.ViewAgrees, 3, 0, ""},
+		"a beacon node lags":    {"unavailable", confirm.ViewAgrees, 3, 2 * time.Minute, "attestation-unconfirmed"},
+		"elections":             {"unavailable", confirm.ViewAgrees, 0, 2 * time.Minute, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			withFakeTime(t, func(h *harness) {
 				report := h.reportSetter()
 				now := time.Now()
-				report(overview.Report{
-					Confirmation: beacon.ConfirmReport{
+				report(facts.Report{
+					Confirmation: confirm.Report{
 						Needed: 1,
-						Mode:   beacon.Strict,
-						Views:  []beacon.View{{Host: "a", State: c.view}},
+						Mode:   confirm.Strict,
+						Views:  []confirm.View{{Host: "a", State: c.view}},
 					},
 					Refusals: []wire.SigningRefusals{
 						{

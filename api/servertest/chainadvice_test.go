@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 )
 
 func TestConfirmChainRefusesKeysAndAPoolAtOnce(t *testing.T) {
@@ -24,8 +24,8 @@ func TestOpenRestoreOnAChainWithoutBlocksIsExplained(t *testing.T) {
 	t.Parallel()
 	const code = "chain-without-blocks"
 	withFakeTime(t, func(h *harness) {
-		summary := &beacon.Summary{Standstill: &beacon.Standstill{Head: 5}}
-		h.withChainClock(func() *beacon.Summary { return summary })
+		summary := &watcher.Summary{Standstill: &watcher.Standstill{Head: 5}}
+		h.withChainClock(func() *watcher.Summary { return summary })
 		require.NotContains(h, codesOf(h.overview()), code, "nothing waits for blocks")
 		h.node.restored()
 		h.advance(mainnetEpoch)

@@ -7,12 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 )
 
 func TestWrongClockRaisesAnItem(t *testing.T) {
 	t.Parallel()
-	for want, own := range map[string]overview.Report{
+	for want, own := range map[string]facts.Report{
 		"clock of node-a .* by 2h":                {Failing: map[string]string{"clock": "differs by 2h"}},
 		"clock of node-b .* 1h0m0s behind node-a": {SuspectClocks: map[string]time.Duration{"node-b": -time.Hour}},
 	} {

@@ -15,12 +15,13 @@ import (
 
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/validators"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 )
 
 const (
@@ -37,7 +38,7 @@ func (w *alarmWorld) moveKeyIn(agreed func() (beacon.Justified, error)) {
 			SecondsPerSlot: int64(simSlot.Seconds()),
 			SlotsPerEpoch:  simSlots,
 		}
-		c.Validators.ChainSummary = func() *beacon.Summary { return w.watcher.Load().Summary() }
+		c.Validators.ChainSummary = func() *watcher.Summary { return w.watcher.Load().Summary() }
 		c.Validators.AgreedChain = func(context.Context) (beacon.Justified, error) { return agreed() }
 	})
 	w.importKey(movedKey)
@@ -136,14 +137,14 @@ func TestRefusedVotesOutweighTheHealthyChainOfOtherBeaconNodes(t *testing.T) {
 		w.importFreeKeys(1)
 		var refusals atomic.Pointer[[]wire.SigningRefusals]
 		refusals.Store(new([]wire.SigningRefusals))
-		reports := overview.NewReports(func() overview.Report {
-			return overview.Report{ID: "node-a", Signer: true, Chain: &summary, Refusals: *refusals.Load()}
+		reports := facts.NewReports(func() facts.Report {
+			return facts.Report{ID: "node-a", Signer: true, Chain: &summary, Refusals: *refusals.Load()}
 		}, inProcess(http.NotFound))
 		w.change(func(c *api.Config) {
 			c.Overview.Reports = reports
 			c.Validators.JustifiedEpoch = func(context.Context, uint64) (uint64, error) { return 1, nil }
 			c.Validators.PrevailingJustified = func(context.Context, uint64, uint64) uint64 { return 3 }
-			c.Validators.ChainSummary = func() *beacon.Summary { return &summary }
+			c.Validators.ChainSummary = func() *watcher.Summary { return &summary }
 		})
 		for _, tc := range []struct {
 			reason string

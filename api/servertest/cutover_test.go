@@ -9,7 +9,7 @@ import (
 
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -46,10 +46,10 @@ func TestSlashableItemHasTheTimeOfItsRequest(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		now := time.Now().UTC()
-		earlier := overview.Conflict{Namespace: "team", Pod: "p", UID: "u", First: now.Add(-time.Hour), Last: now}
-		slashable := overview.Conflict{Namespace: "team", Pod: "p", UID: "u", Slashable: true, First: now, Last: now}
-		reports := overview.NewReports(func() overview.Report {
-			return overview.Report{ID: "node-a", Conflicts: []overview.Conflict{earlier, slashable, earlier}}
+		earlier := facts.Conflict{Namespace: "team", Pod: "p", UID: "u", First: now.Add(-time.Hour), Last: now}
+		slashable := facts.Conflict{Namespace: "team", Pod: "p", UID: "u", Slashable: true, First: now, Last: now}
+		reports := facts.NewReports(func() facts.Report {
+			return facts.Report{ID: "node-a", Conflicts: []facts.Conflict{earlier, slashable, earlier}}
 		}, inProcess(http.NotFound))
 		h.change(func(c *api.Config) { c.Overview.Reports = reports })
 		h.collectReports()

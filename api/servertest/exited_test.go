@@ -7,10 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 )
 
 func (h *harness) observeStatus(pubkey []byte, status string) {
@@ -26,8 +26,8 @@ func TestSyncCommitteeItemNamesItsKeyAndRemedy(t *testing.T) {
 		report := h.reportSetter()
 		key := fmt.Sprintf("%#x", simKey(0))
 		itemWith := func(failing int64) wire.AttentionItem {
-			g := beacon.Group{Holder: beacon.Holder{Pool: "main"}, FailingSync: failing, FailingSyncKey: key}
-			report(overview.Report{Chain: &beacon.Summary{Epoch: 99, Ended: time.Now(), Pods: []beacon.Group{g}}})
+			g := watcher.Group{Holder: watcher.Holder{Pool: "main"}, FailingSync: failing, FailingSyncKey: key}
+			report(facts.Report{Chain: &watcher.Summary{Epoch: 99, Ended: time.Now(), Pods: []watcher.Group{g}}})
 			return h.requireAttention("duties-missed")[0]
 		}
 		require.Regexp(h, key+" missed most of its messages, as did 2 other keys.$", itemWith(3).Text)

@@ -10,8 +10,8 @@ import (
 
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/overview"
-	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/internal/problem"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/validators"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
@@ -20,10 +20,10 @@ import (
 // limitExits lets callers other than admins exit one validator a day.
 func (h *harness) limitExits() {
 	refused := &validators.RefusedExits{}
-	reports := overview.NewReports(func() overview.Report {
-		report := overview.Report{ID: "node-a"}
+	reports := facts.NewReports(func() facts.Report {
+		report := facts.Report{ID: "node-a"}
 		for _, r := range refused.Recent(h.node.View(), time.Now()) {
-			report.RefusedExits = append(report.RefusedExits, overview.RefusedExit(r))
+			report.RefusedExits = append(report.RefusedExits, facts.RefusedExit(r))
 		}
 		return report
 	}, inProcess(http.NotFound))

@@ -18,8 +18,8 @@ import (
 
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/overview"
-	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/internal/problem"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
@@ -59,9 +59,9 @@ func (h *harness) extend(extension wire.TokenExtension) *httptest.ResponseRecord
 }
 
 // withReports exchanges reports with the given other members for a few seconds.
-func (h *harness) withReports(own overview.Report, others inProcess) (reports *overview.Reports, exchange func()) {
+func (h *harness) withReports(own facts.Report, others inProcess) (reports *facts.Reports, exchange func()) {
 	own.ID = "node-a"
-	reports = overview.NewReports(func() overview.Report { return own }, others)
+	reports = facts.NewReports(func() facts.Report { return own }, others)
 	h.change(func(c *api.Config) { c.Overview.Reports = reports })
 	return reports, func() {
 		ctx, cancel := context.WithTimeout(h.Context(), 3*time.Second)
@@ -172,16 +172,16 @@ func TestTokenUseIsReportedBetweenMembers(t *testing.T) {
 	withFakeTime(t, func(h *harness) {
 		token := h.state("ci", access.RoleViewer, time.Now().Add(90*oneDay))
 		h.advance(80 * oneDay)
-		reports, _ := h.withReports(overview.Report{}, http.NotFound)
+		reports, _ := h.withReports(facts.Report{}, http.NotFound)
 		h.get("/v1/cluster", withBearer(token))
 		// In each round a node without memory hears only from the node of the round before.
 		for range 2 {
 			w := httptest.NewRecorder()
-			reports.ServeHTTP(w, httptest.NewRequest(http.MethodPost, overview.ReportPath, nil))
-			other := read[overview.Report](h.T, w)
+			reports.ServeHTTP(w, httptest.NewRequest(http.MethodPost, facts.ReportPath, nil))
+			other := read[facts.Report](h.T, w)
 			other.ID = "node-b"
 			var exchange func()
-			reports, exchange = h.withReports(overview.Report{}, func(w http.ResponseWriter, r *http.Request) {
+			reports, exchange = h.withReports(facts.Report{}, func(w http.ResponseWriter, r *http.Request) {
 				if r.Host == "c:7500" {
 					http.NotFound(w, r)
 					return
@@ -201,7 +201,7 @@ func TestUnservedKeysNameTheExpiredToken(t *testing.T) {
 		token := h.tokenOfPod("v1", "default")
 		h.advance(90*oneDay + time.Second)
 		coverage := []shares.Coverage{{Pool: "default", Unserved: 2}, {Pool: "other", Unserved: 2}}
-		_, exchange := h.withReports(overview.Report{Coverage: coverage}, http.NotFound)
+		_, exchange := h.withReports(facts.Report{Coverage: coverage}, http.NotFound)
 		exchange()
 		h.advance(time.Minute)
 		require.Contains(h, h.requireAttention("keys-unserved token-expiring")[0].Action,
@@ -223,7 +223,7 @@ func TestValidatorCertificateExpiryWarns(t *testing.T) {
 			NotBefore:    time.Now(),
 			NotAfter:     time.Now().Add(90 * oneDay),
 		})
-		_, exchange := h.withReports(overview.Report{}, http.NotFound)
+		_, exchange := h.withReports(facts.Report{}, http.NotFound)
 		for _, step := range []struct {
 			after time.Duration
 			codes string

@@ -11,11 +11,12 @@ import (
 
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
@@ -24,7 +25,7 @@ func (h *harness) checkingActivity(beforeGenesis bool) {
 	h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
 	h.change(func(c *api.Config) {
 		c.Validators.RestAfterProof = time.Hour
-		c.Validators.KeyDuties = func(uint64) (beacon.KeyDuties, bool) { return beacon.KeyDuties{}, false }
+		c.Validators.KeyDuties = func(uint64) (watcher.KeyDuties, bool) { return watcher.KeyDuties{}, false }
 		c.Validators.BeforeGenesis = func(context.Context) bool { return beforeGenesis }
 	})
 }
@@ -84,9 +85,9 @@ func TestChainCheckWithoutBlocksNamesTheBeaconNode(t *testing.T) {
 		h.checkingActivity(false)
 		report := h.reportSetter()
 		standsStill := func(head uint64) {
-			report(overview.Report{
-				BeaconProblems: []overview.BeaconProblem{{Host: "a:5052", Behind: true}},
-				Chain:          &beacon.Summary{Standstill: &beacon.Standstill{Head: head, Overdue: true}},
+			report(facts.Report{
+				BeaconProblems: []facts.BeaconProblem{{Host: "a:5052", Behind: true}},
+				Chain:          &watcher.Summary{Standstill: &watcher.Standstill{Head: head, Overdue: true}},
 			})
 			h.advance(time.Minute)
 		}
@@ -113,9 +114,9 @@ func TestRestoreWaitExplainsAChainWithoutBlocks(t *testing.T) {
 		h.checkingActivity(false)
 		report := h.reportSetter()
 		standsStill := func() {
-			report(overview.Report{
-				BeaconProblems: []overview.BeaconProblem{{Host: "a:5052", Behind: true}},
-				Chain:          &beacon.Summary{Standstill: &beacon.Standstill{Head: 90, Overdue: true}},
+			report(facts.Report{
+				BeaconProblems: []facts.BeaconProblem{{Host: "a:5052", Behind: true}},
+				Chain:          &watcher.Summary{Standstill: &watcher.Standstill{Head: 90, Overdue: true}},
 			})
 			h.advance(time.Minute)
 		}
@@ -140,9 +141,9 @@ func TestPodsAreNotBlamedBeforeGenesis(t *testing.T) {
 		report := h.reportSetter()
 		genesis := time.Now().Add(time.Hour)
 		h.change(func(c *api.Config) { c.Overview.Genesis = genesis })
-		report(overview.Report{
+		report(facts.Report{
 			Coverage: []shares.Coverage{{Pool: "default", Unserved: 4}},
-			Chain:    &beacon.Summary{Standstill: &beacon.Standstill{}},
+			Chain:    &watcher.Summary{Standstill: &watcher.Standstill{}},
 		})
 		h.advance(59 * time.Minute)
 		h.requireAttention("")
@@ -158,18 +159,18 @@ func TestChainResetRaisesOneItem(t *testing.T) {
 	withFakeTime(t, func(h *harness) {
 		report := h.reportSetter()
 		odd := []beacon.NodeGenesis{{Host: "a:5052", Time: 200}}
-		report(overview.Report{
+		report(facts.Report{
 			OtherGenesis:   &beacon.OtherGenesis{Expected: 100, Nodes: odd},
-			BeaconProblems: []overview.BeaconProblem{{Host: "a:5052", Detail: "another network"}},
+			BeaconProblems: []facts.BeaconProblem{{Host: "a:5052", Detail: "another network"}},
 		})
 		h.advance(time.Minute)
 		require.Contains(h, h.requireAttention("network-reset")[0].Text,
 			"a:5052 has 200. Such a beacon node is not used.")
 
-		report(overview.Report{
+		report(facts.Report{
 			OtherGenesis: &beacon.OtherGenesis{Expected: 100, Nodes: odd, All: true, Stops: true},
 			Failing:      map[string]string{node.NetworkCheck: "reset"},
-			Chain:        &beacon.Summary{Problem: "the head is old"},
+			Chain:        &watcher.Summary{Problem: "the head is old"},
 		})
 		it := h.requireAttention("network-reset")[0]
 		require.Equal(h, "The network was reset", it.Title)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -50,7 +50,7 @@ func TestSeedSearchReportsAMissingExecutionClient(t *testing.T) {
 		report := h.reportSetter()
 		after := func(network string, withoutExecution bool) {
 			h.change(func(c *api.Config) { c.Overview.Network = network })
-			report(overview.Report{WithoutExecution: withoutExecution})
+			report(facts.Report{WithoutExecution: withoutExecution})
 			h.overview()
 			h.advance(time.Minute)
 		}

@@ -11,12 +11,13 @@ import (
 
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/api/overview"
-	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/epochs"
 )
 
@@ -47,7 +48,7 @@ func newGridWorld(h *harness) *alarmWorld {
 	w := newImportingWorld(h)
 	h.keepEpochs(w.genesis, simEpoch)
 	h.change(func(c *api.Config) {
-		c.Overview.KeyEpochs = func(index uint64) beacon.RecentDuties { return w.watcher.Load().Recent(index) }
+		c.Overview.KeyEpochs = func(index uint64) watcher.RecentDuties { return w.watcher.Load().Recent(index) }
 	})
 	w.startClient()
 	w.run(3)
@@ -128,17 +129,17 @@ func TestGridShowsOnlyChainResultsForKeystores(t *testing.T) {
 		h.assignKeys("bad", "u2", 2)
 		h.assignKeys("absent", "u3", 1)
 		genesis := time.Now().Add(-100 * mainnetEpoch)
-		group := func(pod string, attested int64) beacon.Group {
-			holder := beacon.Holder{Pool: fsm.DefaultPool, Namespace: "default", Pod: pod}
-			return beacon.Group{
+		group := func(pod string, attested int64) watcher.Group {
+			holder := watcher.Holder{Pool: fsm.DefaultPool, Namespace: "default", Pod: pod}
+			return watcher.Group{
 				Holder: holder,
-				Counts: beacon.Counts{Attested: attested, MissedAttestations: 2 - attested},
+				Counts: watcher.Counts{Attested: attested, MissedAttestations: 2 - attested},
 			}
 		}
-		reports := overview.NewReports(func() overview.Report {
+		reports := facts.NewReports(func() facts.Report {
 			epoch := uint64(time.Since(genesis)/mainnetEpoch) - 2
-			pods := []beacon.Group{group("good", 2), group("bad", 1)}
-			return overview.Report{ID: "node-a", Chain: &beacon.Summary{Epoch: epoch, Pods: pods}}
+			pods := []watcher.Group{group("good", 2), group("bad", 1)}
+			return facts.Report{ID: "node-a", Chain: &watcher.Summary{Epoch: epoch, Pods: pods}}
 		}, inProcess(http.NotFound))
 		h.change(func(c *api.Config) {
 			c.Overview = overview.Config{Reports: reports, Genesis: genesis, Epoch: mainnetEpoch}

@@ -11,11 +11,12 @@ import (
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/api/overview"
-	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 )
 
 func (h *harness) health(query string, as ...requestOption) []wire.ObjectHealth {
@@ -62,9 +63,9 @@ const (
 )
 
 // withChainClock starts in epoch 100. The chain's summary may be nil.
-func (h *harness) withChainClock(summary func() *beacon.Summary) {
-	reports := overview.NewReports(func() overview.Report {
-		return overview.Report{ID: "node-a", Signer: true, Chain: summary()}
+func (h *harness) withChainClock(summary func() *watcher.Summary) {
+	reports := facts.NewReports(func() facts.Report {
+		return facts.Report{ID: "node-a", Signer: true, Chain: summary()}
 	}, inProcess(http.NotFound))
 	h.change(func(c *api.Config) {
 		c.Overview = overview.Config{
@@ -77,7 +78,7 @@ func (h *harness) withChainClock(summary func() *beacon.Summary) {
 	h.advance(time.Second)
 }
 
-func noSummary() *beacon.Summary { return nil }
+func noSummary() *watcher.Summary { return nil }
 
 func TestHealthFollowsTheLifeOfAPod(t *testing.T) {
 	t.Parallel()
@@ -165,18 +166,18 @@ func TestHealthPrefersTheChainToSignatures(t *testing.T) {
 				Validators: []*fsmpb.Validator{{Pubkey: unhex(h.T, key), Status: "active_ongoing", Index: uint64(i)}},
 			}))
 		}
-		groups := []beacon.Group{
+		groups := []watcher.Group{
 			{
-				Holder: beacon.Holder{Pool: "default", Namespace: "default", Pod: "files"},
-				Counts: beacon.Counts{Attested: 1},
+				Holder: watcher.Holder{Pool: "default", Namespace: "default", Pod: "files"},
+				Counts: watcher.Counts{Attested: 1},
 			},
 			{
-				Holder: beacon.Holder{Pool: "default", Namespace: "default", Pod: "web"},
-				Counts: beacon.Counts{MissedAttestations: 1}, Failing: 1, Why: beacon.WhyLate,
+				Holder: watcher.Holder{Pool: "default", Namespace: "default", Pod: "web"},
+				Counts: watcher.Counts{MissedAttestations: 1}, Failing: 1, Why: watcher.WhyLate,
 			},
 		}
-		summary := &beacon.Summary{Epoch: 99, Ended: time.Now(), Pods: groups}
-		h.withChainClock(func() *beacon.Summary { return summary })
+		summary := &watcher.Summary{Epoch: 99, Ended: time.Now(), Pods: groups}
+		h.withChainClock(func() *watcher.Summary { return summary })
 		h.signed(a, 100*32)
 		h.requireHealth("key="+files.Keys[0], wire.HealthStateWorking)
 		h.requireHealth("key="+a.Keys[0], wire.HealthStateFailing, "duties-missed")

@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 )
 
 func TestHealthSaysWhenOnlySignaturesAreKnown(t *testing.T) {
@@ -56,17 +56,17 @@ func TestHealthOfAKeyUsesItsOwnResultsOnTheChain(t *testing.T) {
 		h.activate(keys[0], 1)
 		h.activate(keys[1], 2)
 		h.advance(4 * mainnetEpoch)
-		summary := &beacon.Summary{Epoch: 99, Ended: time.Now(), Pods: []beacon.Group{{
-			Holder: beacon.Holder{Pool: "default", Namespace: "default", Pod: "web"},
-			Counts: beacon.Counts{Attested: 1, MissedAttestations: 1}, Failing: 1,
+		summary := &watcher.Summary{Epoch: 99, Ended: time.Now(), Pods: []watcher.Group{{
+			Holder: watcher.Holder{Pool: "default", Namespace: "default", Pod: "web"},
+			Counts: watcher.Counts{Attested: 1, MissedAttestations: 1}, Failing: 1,
 		}}}
-		h.withChainClock(func() *beacon.Summary { return summary })
+		h.withChainClock(func() *watcher.Summary { return summary })
 		var isForgotten atomic.Bool
-		results := map[uint64]beacon.RecentDuties{1: {Epoch: 99, Attested: 3}, 2: {Epoch: 99, Missed: 3}}
+		results := map[uint64]watcher.RecentDuties{1: {Epoch: 99, Attested: 3}, 2: {Epoch: 99, Missed: 3}}
 		h.change(func(c *api.Config) {
-			c.Overview.KeyEpochs = func(index uint64) beacon.RecentDuties {
+			c.Overview.KeyEpochs = func(index uint64) watcher.RecentDuties {
 				if isForgotten.Load() {
-					return beacon.RecentDuties{}
+					return watcher.RecentDuties{}
 				}
 				return results[index]
 			}

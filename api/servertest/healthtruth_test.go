@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -193,13 +193,13 @@ func TestRestartedNodeReportsNoOutagePrematurely(t *testing.T) {
 				h.node.mu.Lock()
 				h.node.status.LastContact = -1
 				h.node.mu.Unlock()
-				own := func() overview.Report { return overview.Report{ID: "node-a"} }
-				others := answersAs(map[string]overview.Report{
+				own := func() facts.Report { return facts.Report{ID: "node-a"} }
+				others := answersAs(map[string]facts.Report{
 					"b:7500": {ID: "node-b", Failing: othersLack}, "c:7500": {ID: "node-c", Failing: othersLack},
 				})
 				h.change(func(c *api.Config) {
 					c.Overview.IsCurrent = func() bool { return false }
-					c.Overview.Reports = overview.NewReports(own, others)
+					c.Overview.Reports = facts.NewReports(own, others)
 				})
 				h.requireHealth(webPod, wire.HealthStateWorking)
 				require.Equal(h, othersLack == nil, h.overview().Verdict().Level == wire.VerdictNotice)

@@ -17,7 +17,7 @@ import (
 	"github.com/keysteward/keysteward/api/apitest"
 	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/httpserver"
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -159,7 +159,7 @@ func TestLimitedCallersReadNoHostsInRefusals(t *testing.T) {
 			}
 		}
 		h.assignKeys("web", "u", 1)
-		_, exchange := h.withReports(overview.Report{Signer: true, Refusals: []wire.SigningRefusals{
+		_, exchange := h.withReports(facts.Report{Signer: true, Refusals: []wire.SigningRefusals{
 			refused(signerreason.Unconfirmed, "teku.internal differs"),
 			refused("a-later-reason", "teku.internal failed"),
 			refused(signerreason.Malformed, "the type is missing"),

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 )
 
@@ -21,7 +21,7 @@ func (h *harness) lastUse(token string) time.Time {
 func TestTokenListShowsTheLastUse(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		_, exchange := h.withReports(overview.Report{}, func(http.ResponseWriter, *http.Request) {})
+		_, exchange := h.withReports(facts.Report{}, func(http.ResponseWriter, *http.Request) {})
 		tokens := []string{
 			h.state("for ever", access.RoleViewer, time.Time{}),
 			h.state("for an hour", access.RoleViewer, time.Now().Add(time.Hour)),

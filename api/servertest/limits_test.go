@@ -12,7 +12,7 @@ import (
 
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 	"github.com/keysteward/keysteward/node/test/timetest"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 )
 
 func TestRecoveryIsAdvisedOnlyAfterQuorumLoss(t *testing.T) {
@@ -19,8 +19,8 @@ func TestRecoveryIsAdvisedOnlyAfterQuorumLoss(t *testing.T) {
 		h.node.status.Peers[2].ID = "c-00000001"
 		h.node.becomeFollower("", "")
 		answering := map[string]string{"b:7500": "b-00000002", "c:7500": "stranger-00000002"}
-		_, exchange := h.withReports(overview.Report{}, func(w http.ResponseWriter, r *http.Request) {
-			_ = json.NewEncoder(w).Encode(overview.Report{ID: answering[r.Host]})
+		_, exchange := h.withReports(facts.Report{}, func(w http.ResponseWriter, r *http.Request) {
+			_ = json.NewEncoder(w).Encode(facts.Report{ID: answering[r.Host]})
 		})
 		attention := func() string {
 			exchange()

@@ -18,10 +18,12 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/epochs"
 )
@@ -43,9 +45,9 @@ type dayWorld struct {
 	chain      *alarmChain
 	clock      epochs.Clock
 	slot, keys uint64
-	watcher    *beacon.Watcher
+	watcher    *watcher.Watcher
 	stopLeader func()
-	reports    *overview.Reports
+	reports    *facts.Reports
 	service    *overview.Service
 	// isLost says whether a signed attestation fails to reach the chain. A dead key signs nothing.
 	isLost    func(index uint64) bool
@@ -118,8 +120,8 @@ func (w *dayWorld) restart() {
 		ledger.Observe(entry, results, before, after)
 		ledger.Drain(time.Now)
 	}
-	w.reports = overview.NewReports(func() overview.Report {
-		return overview.Report{ID: "node-a", Signer: true, Chain: w.watcher.Summary()}
+	w.reports = facts.NewReports(func() facts.Report {
+		return facts.Report{ID: "node-a", Signer: true, Chain: w.watcher.Summary()}
 	}, inProcess(http.NotFound))
 	gate, err := access.NewGate(access.Config{}, w.node.View, prometheus.NewRegistry())
 	require.NoError(w, err)
@@ -132,18 +134,18 @@ func (w *dayWorld) restart() {
 
 func (w *dayWorld) changeLeader() {
 	w.stopLeader()
-	next, err := beacon.NewWatcher(beacon.Config{
+	next, err := watcher.New(beaconapi.Config{
 		URL: "http://127.0.0.1", Network: simNetwork, HTTP: &http.Client{Transport: w.chain},
 	}, w.clock.Genesis, daySlot, simSlots)
 	require.NoError(w, err)
-	var earlier *beacon.Summary
+	var earlier *watcher.Summary
 	if w.watcher != nil {
 		earlier = w.watcher.Summary()
 	}
 	w.watcher = next
 	ctx, cancel := context.WithCancel(w.Context())
 	var leading sync.WaitGroup
-	leading.Go(func() { _ = next.Run(ctx, w.node.Session(), earlier, beacon.Span{}) })
+	leading.Go(func() { _ = next.Run(ctx, w.node.Session(), earlier, watcher.Span{}) })
 	w.stopLeader = func() {
 		cancel()
 		leading.Wait()

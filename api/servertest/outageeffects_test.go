@@ -9,6 +9,7 @@ import (
 
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 )
 
 const mainnetEpoch = 384 * time.Second
@@ -18,8 +19,8 @@ func (h *harness) withAttestingPod() (sign func(epoch uint64)) {
 	keys := h.remoteKeys("web", "u1", 2)
 	sign = func(epoch uint64) { h.signed(keys, epoch*32) }
 	sign(100)
-	reports := overview.NewReports(func() overview.Report {
-		return overview.Report{ID: "node-a", Signer: true}
+	reports := facts.NewReports(func() facts.Report {
+		return facts.Report{ID: "node-a", Signer: true}
 	}, inProcess(http.NotFound))
 	h.change(func(c *api.Config) {
 		c.Overview = overview.Config{

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 )
@@ -18,11 +18,11 @@ func TestFailingTokenReviewsAreOneItem(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		expiry := time.Now().Add(time.Hour).UTC()
-		b := overview.Report{ID: "node-b", Failing: map[string]string{"pods": "unreachable"}}
+		b := facts.Report{ID: "node-b", Failing: map[string]string{"pods": "unreachable"}}
 		b.TokenReviews = &podtoken.Outage{Reason: "Forbidden", FirstExpiry: expiry}
-		c := overview.Report{ID: "node-c", TokenReviews: &podtoken.Outage{Reason: "timed out", NoKeys: true}}
-		_, exchange := h.withReports(overview.Report{}, func(w http.ResponseWriter, r *http.Request) {
-			_ = json.NewEncoder(w).Encode(map[string]overview.Report{"b:7500": b, "c:7500": c}[r.Host])
+		c := facts.Report{ID: "node-c", TokenReviews: &podtoken.Outage{Reason: "timed out", NoKeys: true}}
+		_, exchange := h.withReports(facts.Report{}, func(w http.ResponseWriter, r *http.Request) {
+			_ = json.NewEncoder(w).Encode(map[string]facts.Report{"b:7500": b, "c:7500": c}[r.Host])
 		})
 		exchange()
 		h.requireAttention("")
@@ -49,7 +49,7 @@ func TestFailingTokenReviewsAreOneItem(t *testing.T) {
 		require.Contains(h, items[0].Text, "already miss their duties")
 		require.Contains(h, items[1].Action, "Repair Kubernetes first")
 
-		b = overview.Report{ID: "node-b", Refusals: b.Refusals}
+		b = facts.Report{ID: "node-b", Refusals: b.Refusals}
 		b.Refusals[0].Detail = "pod token rejected: expired"
 		c.TokenReviews = nil
 		exchange()
@@ -65,7 +65,7 @@ func TestUnavailableKeyEncryptionKeyWarnsOfRestarts(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		failing := map[string]string{"key-encryption-keys": "0 of 1 can decrypt the secrets"}
-		_, exchange := h.withReports(overview.Report{Failing: failing}, http.NotFound)
+		_, exchange := h.withReports(facts.Report{Failing: failing}, http.NotFound)
 		exchange()
 		h.advance(time.Minute)
 		require.Contains(h, h.requireAttention("member-kek")[0].Action, "do not restart nodes")

@@ -17,7 +17,7 @@ import (
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/apitest"
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/validators"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
@@ -189,14 +189,14 @@ func TestAttentionToMembers(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		began := time.Now().UTC()
-		own := overview.Report{
+		own := facts.Report{
 			ID: "node-a", Applied: 5000, Signer: true, Duties: []wire.DutyHour{{Start: began, Signed: 5, Missed: 1}},
-			Conflicts: []overview.Conflict{{Namespace: "team", Pod: "debug", UID: "u", First: began, Last: began}},
+			Conflicts: []facts.Conflict{{Namespace: "team", Pod: "debug", UID: "u", First: began, Last: began}},
 		}
-		var second atomic.Pointer[overview.Report]
-		second.Store(&overview.Report{ID: "node-b", Version: "v2", Applied: 4990, Signer: true, Duties: own.Duties})
-		ofSecond := overview.NewReports(func() overview.Report { return *second.Load() }, nil)
-		reports := overview.NewReports(func() overview.Report {
+		var second atomic.Pointer[facts.Report]
+		second.Store(&facts.Report{ID: "node-b", Version: "v2", Applied: 4990, Signer: true, Duties: own.Duties})
+		ofSecond := facts.NewReports(func() facts.Report { return *second.Load() }, nil)
+		reports := facts.NewReports(func() facts.Report {
 			return own
 		}, inProcess(func(w http.ResponseWriter, r *http.Request) {
 			if report := second.Load(); r.Host == "c:7500" {
@@ -219,7 +219,7 @@ func TestAttentionToMembers(t *testing.T) {
 			h.overview(limited).Cluster.Members[1])
 
 		h.node.becomeFollower("node-b", "https://b.example:7400")
-		second.Store(&overview.Report{
+		second.Store(&facts.Report{
 			ID: "node-b", CertificateWarning: "tomorrow",
 			Failing: map[string]string{
 				"unsealed":   "no key",
@@ -228,7 +228,7 @@ func TestAttentionToMembers(t *testing.T) {
 				"processor":  "waits",
 			},
 			Backups: wire.Backups{Failures: 1},
-			Conflicts: []overview.Conflict{
+			Conflicts: []facts.Conflict{
 				{Namespace: "team", Pod: "debug", UID: "u", First: time.Now(), Last: time.Now()},
 			},
 		})
@@ -274,13 +274,13 @@ func TestAttentionToStakes(t *testing.T) {
 func TestAttentionToBeaconNodes(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		own := overview.Report{
-			ID: "node-a", BeaconProblems: []overview.BeaconProblem{
+		own := facts.Report{
+			ID: "node-a", BeaconProblems: []facts.BeaconProblem{
 				{Host: "a:5052", Detail: "refused"},
 				{Host: "b:5052", Syncing: true},
 			},
 		}
-		reports := overview.NewReports(func() overview.Report { return own }, inProcess(http.NotFound))
+		reports := facts.NewReports(func() facts.Report { return own }, inProcess(http.NotFound))
 		h.change(func(c *api.Config) { c.Overview.Reports = reports })
 		h.collectReports()
 		h.advance(10 * time.Second)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 )
 
 var gridRowName = regexp.MustCompile(`data-row="([^"]+)"`)
@@ -61,10 +61,10 @@ func TestKeyAndPodPagesShowADeadValidatorFirst(t *testing.T) {
 		h.signed(allocation, 225*32) // in the present epoch
 		key := allocation.Keys[0]
 		h.activate(key, 4711)
-		report := func() overview.Report { return overview.Report{ID: "node-a", Signer: true} }
+		report := func() facts.Report { return facts.Report{ID: "node-a", Signer: true} }
 		h.change(func(c *api.Config) {
 			withChainClock(c)
-			c.Overview.Reports = overview.NewReports(report, inProcess(http.NotFound))
+			c.Overview.Reports = facts.NewReports(report, inProcess(http.NotFound))
 		})
 		h.collectReports()
 		h.advance(5 * 384 * time.Second)

@@ -13,10 +13,10 @@ import (
 
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
@@ -150,7 +150,7 @@ func TestPodPageFindsItsItemAmongMany(t *testing.T) {
 				Namespace: "default", Pod: pod, Reason: "malformed", Count: 1, First: time.Now(), Last: time.Now(),
 			})
 		}
-		h.reportSetter()(overview.Report{Refusals: refusals})
+		h.reportSetter()(facts.Report{Refusals: refusals})
 		for _, r := range refusals {
 			page := h.pageWords("/ui/pod?open=default/" + r.Pod)
 			require.Regexp(h, r.Pod+" gets no signatures.*Refused requests to the signer.*Malformed 1", page)
@@ -169,8 +169,11 @@ func TestKeyPageOnAFollowerSurvivesAHangingLeader(t *testing.T) {
 		f.leader.activate(key, 4711)
 		knowsDuties := func(known bool) func(*api.Config) {
 			return func(c *api.Config) {
-				c.Validators.KeyDuties = func(uint64) (beacon.KeyDuties, bool) {
-					return beacon.KeyDuties{Epoch: 9, Counts: beacon.Counts{Attested: 3, MissedAttestations: 1}}, known
+				c.Validators.KeyDuties = func(uint64) (watcher.KeyDuties, bool) {
+					return watcher.KeyDuties{
+						Epoch:  9,
+						Counts: watcher.Counts{Attested: 3, MissedAttestations: 1},
+					}, known
 				}
 			}
 		}

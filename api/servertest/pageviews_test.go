@@ -15,7 +15,7 @@ import (
 
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -174,7 +174,7 @@ func TestPageMarksEveryFailingPod(t *testing.T) {
 				Namespace: "default", Pod: pod, Reason: "malformed", Count: 1, First: time.Now(), Last: time.Now(),
 			})
 		}
-		h.reportSetter()(overview.Report{Refusals: refusals})
+		h.reportSetter()(facts.Report{Refusals: refusals})
 
 		page := h.pageText("/ui/assignments")
 		require.Len(h, regexp.MustCompile(`>(Degraded|Failing)</span>`).FindAllString(page, -1), failing)

@@ -15,10 +15,11 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/apitest"
 	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
@@ -222,7 +223,7 @@ func TestCallerOfAPoolPausesOnlyThatPool(t *testing.T) {
 func TestQuarantineWaitsForTheChainWithABeaconNode(t *testing.T) {
 	t.Parallel()
 	h := withSigner(t, func(c *api.Config) {
-		c.Validators.KeyDuties = func(uint64) (beacon.KeyDuties, bool) { return beacon.KeyDuties{}, false }
+		c.Validators.KeyDuties = func(uint64) (watcher.KeyDuties, bool) { return watcher.KeyDuties{}, false }
 	})
 	secret := foreignKeys(t, 1)[0]
 	h.imports(secret)
@@ -246,9 +247,9 @@ func TestOverviewShowsChainDutiesOrElseSignatures(t *testing.T) {
 		h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
 		h.signed(h.remoteKeys("web", "u1", 2), 100*32)
 		h.remoteKeys("new", "u2", 1)
-		var own atomic.Pointer[overview.Report]
-		own.Store(&overview.Report{ID: "node-a", Signer: true})
-		reports := overview.NewReports(func() overview.Report { return *own.Load() }, inProcess(http.NotFound))
+		var own atomic.Pointer[facts.Report]
+		own.Store(&facts.Report{ID: "node-a", Signer: true})
+		reports := facts.NewReports(func() facts.Report { return *own.Load() }, inProcess(http.NotFound))
 		h.change(func(c *api.Config) {
 			c.Overview = overview.Config{Reports: reports, Genesis: began.Add(-100 * epoch), Epoch: epoch}
 		})
@@ -264,16 +265,16 @@ func TestOverviewShowsChainDutiesOrElseSignatures(t *testing.T) {
 		require.Len(h, h.pageRows("key", "/assignments?by=key&state=silent"), 3)
 
 		now := time.Now()
-		web := beacon.Holder{Pool: "default", Namespace: "default", Pod: "web"}
-		report := overview.Report{ID: "node-a", Signer: true, Chain: &beacon.Summary{
+		web := watcher.Holder{Pool: "default", Namespace: "default", Pod: "web"}
+		report := facts.Report{ID: "node-a", Signer: true, Chain: &watcher.Summary{
 			Epoch: 101, Began: now.Add(-2 * epoch), Ended: now.Add(-epoch),
-			Hours: []beacon.Hour{{Start: now.Truncate(time.Hour), Counts: beacon.Counts{Attested: 5}}},
-			Pools: []beacon.Group{{Holder: beacon.Holder{Pool: "default"}}, {Holder: beacon.Holder{Pool: "lido"}}},
-			Pods: []beacon.Group{
-				{Holder: web, Counts: beacon.Counts{MissedAttestations: 2}, Failing: 2, Why: beacon.WhyNotSigned},
-				{Holder: beacon.Holder{Pool: "default"}, Failing: 1, Why: beacon.WhyUnassigned},
+			Hours: []watcher.Hour{{Start: now.Truncate(time.Hour), Counts: watcher.Counts{Attested: 5}}},
+			Pools: []watcher.Group{{Holder: watcher.Holder{Pool: "default"}}, {Holder: watcher.Holder{Pool: "lido"}}},
+			Pods: []watcher.Group{
+				{Holder: web, Counts: watcher.Counts{MissedAttestations: 2}, Failing: 2, Why: watcher.WhyNotSigned},
+				{Holder: watcher.Holder{Pool: "default"}, Failing: 1, Why: watcher.WhyUnassigned},
 			},
-			Upcoming: []beacon.Proposal{{Holder: web, At: now}, {Holder: web, At: now.Add(time.Minute)}},
+			Upcoming: []watcher.Proposal{{Holder: web, At: now}, {Holder: web, At: now.Add(time.Minute)}},
 		}}
 		refusing := report
 		own.Store(&report)
@@ -312,10 +313,10 @@ func TestLostBlockNamesThePodThatHadItSigned(t *testing.T) {
 		h.node.Must(fsmpb.NewCommand(&fsmpb.PutPool{Name: "lido", Settings: &fsmpb.PoolSettings{
 			Namespaces: []string{"ns"}, External: true, WithdrawalAddress: make([]byte, 20), AmountGwei: 1, Copies: 2,
 		}}))
-		report := overview.Report{
+		report := facts.Report{
 			ID:     "node-a",
 			Signer: true,
-			Chain:  &beacon.Summary{Missed: []beacon.Proposal{{Slot: 1, At: time.Now()}}},
+			Chain:  &watcher.Summary{Missed: []watcher.Proposal{{Slot: 1, At: time.Now()}}},
 		}
 		for slot, name := range []string{"good", "isolated"} {
 			h.node.Must(fsmpb.NewCommand(&fsmpb.SetPoolPod{Pool: "lido", Pod: &fsmpb.PoolPod{
@@ -332,7 +333,7 @@ func TestLostBlockNamesThePodThatHadItSigned(t *testing.T) {
 		report.Coverage = []shares.Coverage{
 			{Pool: "lido", Results: map[string]*shares.Results{"ns/isolated/isolated": results}},
 		}
-		reports := overview.NewReports(func() overview.Report { return report }, inProcess(http.NotFound))
+		reports := facts.NewReports(func() facts.Report { return report }, inProcess(http.NotFound))
 		h.change(func(c *api.Config) { c.Overview = overview.Config{Reports: reports} })
 		h.collectReports()
 		h.advance(5 * time.Second)

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api"
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -50,8 +50,8 @@ func TestOutageHeadlineSaysWhatHasStopped(t *testing.T) {
 
 			silent := inProcess(func(http.ResponseWriter, *http.Request) {})
 			h.change(func(c *api.Config) {
-				c.Overview.Reports = overview.NewReports(func() overview.Report {
-					return overview.Report{ID: "node-a"}
+				c.Overview.Reports = facts.NewReports(func() facts.Report {
+					return facts.Report{ID: "node-a"}
 				}, silent)
 			})
 			h.collectReports()

@@ -10,8 +10,8 @@ import (
 
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/overview"
-	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/internal/problem"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/validators"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
@@ -259,7 +259,7 @@ func TestRefusedSigningRequestsAreShown(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		now := time.Now().UTC()
-		own := overview.Report{ID: "node-a", Signer: true, Refusals: []wire.SigningRefusals{
+		own := facts.Report{ID: "node-a", Signer: true, Refusals: []wire.SigningRefusals{
 			{
 				Namespace: "team",
 				Pod:       "a",
@@ -271,7 +271,7 @@ func TestRefusedSigningRequestsAreShown(t *testing.T) {
 			},
 			{Namespace: "other", Pod: "b", Reason: "low-watermark", Count: 7, First: now.Add(-time.Hour), Last: now},
 		}}
-		reports := overview.NewReports(func() overview.Report { return own }, inProcess(http.NotFound))
+		reports := facts.NewReports(func() facts.Report { return own }, inProcess(http.NotFound))
 		h.change(func(c *api.Config) { c.Overview.Reports = reports })
 		h.collectReports()
 		h.advance(time.Minute)
@@ -286,10 +286,10 @@ func TestRefusalItemEndsWithItsCause(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		now := time.Now().UTC()
-		own := overview.Report{ID: "node-a", Signer: true, Refusals: []wire.SigningRefusals{
+		own := facts.Report{ID: "node-a", Signer: true, Refusals: []wire.SigningRefusals{
 			{Namespace: "team", Pod: "a", Reason: "no-share", Count: 600, First: now.Add(-10 * time.Minute), Last: now},
 		}}
-		reports := overview.NewReports(func() overview.Report { return own }, inProcess(http.NotFound))
+		reports := facts.NewReports(func() facts.Report { return own }, inProcess(http.NotFound))
 		h.change(func(c *api.Config) { c.Overview.Reports = reports })
 		h.collectReports()
 		h.advance(30 * time.Second)

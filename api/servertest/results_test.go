@@ -12,8 +12,8 @@ import (
 
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/overview"
-	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/internal/problem"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
@@ -26,10 +26,10 @@ func TestStalledWritesRaiseOneItem(t *testing.T) {
 		newest := h.node.Applied()
 		overdue := map[string]string{node.CommitsCheck: "no entry for 6s"}
 		own := map[string]string{}
-		answers := map[string]overview.Report{
+		answers := map[string]facts.Report{
 			"b:7500": {ID: "node-b", Applied: newest - 1, Failing: overdue}, "c:7500": {ID: "node-c", Applied: newest},
 		}
-		_, exchange := h.withReports(overview.Report{Applied: newest, Failing: own},
+		_, exchange := h.withReports(facts.Report{Applied: newest, Failing: own},
 			func(w http.ResponseWriter, r *http.Request) {
 				_ = json.NewEncoder(w).Encode(answers[r.Host])
 			})
@@ -47,7 +47,7 @@ func TestStalledWritesRaiseOneItem(t *testing.T) {
 		// A leader of version 0.6.0 does not report stalled writes. A follower that has applied all
 		// its commits reports them instead.
 		clear(own)
-		answers["c:7500"] = overview.Report{ID: "node-c", Applied: newest, Failing: overdue}
+		answers["c:7500"] = facts.Report{ID: "node-c", Applied: newest, Failing: overdue}
 		exchange()
 		h.requireAttention("writes-stalled")
 
@@ -60,9 +60,9 @@ func TestStalledWritesRaiseOneItem(t *testing.T) {
 func TestMemberOfAnotherNetworkIsNamed(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		own := overview.Report{Failing: map[string]string{node.NetworkCheck: "the flags have chain ID 1"}}
+		own := facts.Report{Failing: map[string]string{node.NetworkCheck: "the flags have chain ID 1"}}
 		_, exchange := h.withReports(own, func(w http.ResponseWriter, r *http.Request) {
-			_ = json.NewEncoder(w).Encode(overview.Report{ID: "node-" + r.Host[:1]})
+			_ = json.NewEncoder(w).Encode(facts.Report{ID: "node-" + r.Host[:1]})
 		})
 		exchange()
 		require.Equal(h, "node-a has the flags of another network", h.requireAttention("member-network")[0].Title)

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api"
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/node/clouds"
 )
 
@@ -60,7 +60,7 @@ func TestMembersShareWhetherSubjectsAreAddresses(t *testing.T) {
 	o := newOIDCTest(t)
 	o.oneNode = true
 	o.change(func(c *api.Config) {
-		c.Overview.Reports = overview.NewReports(func() overview.Report { return overview.Report{} }, o.transport)
+		c.Overview.Reports = facts.NewReports(func() facts.Report { return facts.Report{} }, o.transport)
 	})
 	reporter := scriptedTest{harness: o.harness}
 	const (

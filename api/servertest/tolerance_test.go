@@ -8,21 +8,21 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node"
 )
 
 // answersAs lets the other members answer with these reports, by their addresses.
-func answersAs(reports map[string]overview.Report) inProcess {
+func answersAs(reports map[string]facts.Report) inProcess {
 	return func(w http.ResponseWriter, r *http.Request) { _ = json.NewEncoder(w).Encode(reports[r.Host]) }
 }
 
 func TestBrokenLinkLowersFailureToleranceWithAnItem(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		_, exchange := h.withReports(overview.Report{},
-			answersAs(map[string]overview.Report{"b:7500": {ID: "node-b"}, "c:7500": {ID: "node-c"}}))
+		_, exchange := h.withReports(facts.Report{},
+			answersAs(map[string]facts.Report{"b:7500": {ID: "node-b"}, "c:7500": {ID: "node-c"}}))
 		h.node.status.BrokenLinks = []node.BrokenLink{{From: "node-b", To: "node-c", Since: time.Now()}}
 		exchange()
 		cluster := read[wire.Cluster](h.T, h.get("/v1/cluster"))
@@ -46,7 +46,7 @@ func TestFollowerWithABrokenLinkShowsTheLeadersTolerance(t *testing.T) {
 		h.node.becomeFollower("node-b", "https://b.example:7400")
 		h.node.status.Peers = append(h.node.status.Peers,
 			node.Peer{ID: "node-d", Raft: "d:7500", Voter: true}, node.Peer{ID: "node-e", Raft: "e:7500", Voter: true})
-		_, exchange := h.withReports(overview.Report{}, answersAs(map[string]overview.Report{
+		_, exchange := h.withReports(facts.Report{}, answersAs(map[string]facts.Report{
 			"b:7500": {ID: "node-b"}, "d:7500": {ID: "node-d"}, "e:7500": {ID: "node-e"},
 		}))
 		exchange()
@@ -59,7 +59,7 @@ func TestFollowerWithABrokenLinkShowsTheLeadersTolerance(t *testing.T) {
 func TestOutdatedPeersAreAnItem(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		_, exchange := h.withReports(overview.Report{}, answersAs(map[string]overview.Report{
+		_, exchange := h.withReports(facts.Report{}, answersAs(map[string]facts.Report{
 			"b:7500": {ID: "node-b", Failing: map[string]string{"peers": "restart this node with --peers a=a:7500"}},
 			"c:7500": {ID: "node-c"},
 		}))
@@ -75,7 +75,7 @@ func TestOutdatedPeersAreAnItem(t *testing.T) {
 func TestRemovedNodeSaysSoAndBlamesNoMember(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		_, exchange := h.withReports(overview.Report{}, answersAs(nil))
+		_, exchange := h.withReports(facts.Report{}, answersAs(nil))
 		h.node.becomeFollower("", "")
 		h.node.status.Removed = true
 		exchange()

@@ -9,18 +9,18 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 )
 
 func TestMemberIsUndialableOnlyIfItsRequestsArrive(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		reports, exchange := h.withReports(overview.Report{}, func(w http.ResponseWriter, r *http.Request) {
+		reports, exchange := h.withReports(facts.Report{}, func(w http.ResponseWriter, r *http.Request) {
 			if r.Host == "c:7500" {
-				_ = json.NewEncoder(w).Encode(overview.Report{ID: "node-c"})
+				_ = json.NewEncoder(w).Encode(facts.Report{ID: "node-c"})
 			}
 		})
-		request := httptest.NewRequest(http.MethodPost, overview.ReportPath, nil)
+		request := httptest.NewRequest(http.MethodPost, facts.ReportPath, nil)
 		request.Header.Set("X-Keysteward-Member", "node-b")
 		for range 10 {
 			reports.ServeHTTP(httptest.NewRecorder(), request)
@@ -39,11 +39,11 @@ func TestMemberIsUndialableOnlyIfItsRequestsArrive(t *testing.T) {
 func TestNodeLearnsOfOneWayLinksAndSlowDisks(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		answers := map[string]overview.Report{
+		answers := map[string]facts.Report{
 			"b:7500": {ID: "node-b", CannotDial: []string{"node-a"}},
 			"c:7500": {ID: "node-c", Failing: map[string]string{"disk-speed": "a sync takes 130ms"}},
 		}
-		_, exchange := h.withReports(overview.Report{}, func(w http.ResponseWriter, r *http.Request) {
+		_, exchange := h.withReports(facts.Report{}, func(w http.ResponseWriter, r *http.Request) {
 			if r.Header.Get("X-Keysteward-Member") == "node-a" {
 				_ = json.NewEncoder(w).Encode(answers[r.Host])
 			}

@@ -8,12 +8,12 @@ import (
 	"strings"
 
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/signerreason"
 	"github.com/keysteward/keysteward/node"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 )
@@ -84,7 +84,7 @@ func hasCredentials(r *http.Request) bool {
 }
 
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, holder access.Holder, f signer.Failure, err error) {
-	if errors.Is(err, beacon.ErrAskAgain) {
+	if errors.Is(err, confirm.ErrAskAgain) {
 		// The caller repeats the request, so no failure is counted.
 		answerFailure(w, http.StatusAccepted, "", err)
 		return
@@ -123,18 +123,18 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, holder access.Hold
 		// Some clients send their password only after this challenge.
 		w.Header().Set("WWW-Authenticate", `Basic realm="keysteward", charset="UTF-8"`)
 	}
-	if holder.Caller().Limited() && errors.Is(err, beacon.ErrUnconfirmed) {
+	if holder.Caller().Limited() && errors.Is(err, confirm.ErrUnconfirmed) {
 		err = withoutHostsError{err}
 	}
 	answerFailure(w, status, f.Reason, err)
 }
 
-// withoutHostsError is a [beacon.ErrUnconfirmed] whose text does not name the beacon nodes.
+// withoutHostsError is a [confirm.ErrUnconfirmed] whose text does not name the beacon nodes.
 type withoutHostsError struct{ error }
 
 func (withoutHostsError) Error() string {
 	return fmt.Sprintf("%v: %v: the cluster's operator can see each beacon node's answer in keysteward status",
-		signer.ErrRefused, beacon.ErrUnconfirmed)
+		signer.ErrRefused, confirm.ErrUnconfirmed)
 }
 
 func (e withoutHostsError) Unwrap() error { return e.error }
@@ -149,7 +149,7 @@ func attemptOf(r *http.Request, holder access.Holder) access.Attempt {
 func answerFailure(w http.ResponseWriter, status int, reason string, err error) {
 	answerJSON(w, status, wire.SignerFailure{
 		Code: status, Message: err.Error(), Error: err.Error(), Reason: reason,
-		Unopposed: errors.Is(err, beacon.ErrUnopposed), Undecided: errors.Is(err, beacon.ErrUndecided),
+		Unopposed: errors.Is(err, confirm.ErrUnopposed), Undecided: errors.Is(err, confirm.ErrUndecided),
 	})
 }
 

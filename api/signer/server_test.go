@@ -25,7 +25,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/refusaltext"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -334,7 +334,7 @@ func TestKeysAndHealth(t *testing.T) {
 func TestUnconfirmedVoteNamesNoBeaconNodeToLimitedCallers(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
-	h.signer.err = fmt.Errorf("%w: %w: teku.internal is silent", signer.ErrRefused, beacon.ErrUnopposed)
+	h.signer.err = fmt.Errorf("%w: %w: teku.internal is silent", signer.ErrRefused, confirm.ErrUnopposed)
 	token, _ := access.NewToken()
 	hash := sha256.Sum256([]byte(token))
 	h.state.Must(fsmpb.NewCommand(&fsmpb.CreateToken{Token: &fsmpb.Token{

@@ -19,8 +19,8 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/api/internal/signinhealth"
-	"github.com/keysteward/keysteward/api/problem"
 )
 
 // CallbackPath is where the provider sends the browser back to.

@@ -8,11 +8,12 @@ import (
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/internal/assumed"
-	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 )
 
 // If a key's signing history is unknown, its watermark assumes a conservative source epoch. The key
@@ -123,7 +124,7 @@ func (s *Service) assumedSourceOf(view *fsm.View, k *fsmpb.Key) wire.AssumedSour
 	if s.cfg.ChainSummary == nil {
 		return source
 	}
-	chain := cmp.Or(s.cfg.ChainSummary(), &beacon.Summary{}).Outlook.Finality
+	chain := cmp.Or(s.cfg.ChainSummary(), &watcher.Summary{}).Outlook.Finality
 	if own := chain.WithoutSecondOpinion(); own != chain && s.refusesVotes(view) {
 		chain = own
 	}

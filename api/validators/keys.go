@@ -8,11 +8,11 @@ import (
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/internal/depositwait"
-	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 )
 
 func (s *Service) listKeys(c *httpserver.Call) (httpserver.Answer, error) {
@@ -50,7 +50,7 @@ func (s *Service) keyWithQueuePosition(c *httpserver.Call, k *fsmpb.Key) wire.Ke
 	w := keyOf(c, c.View, k)
 	w.Exit = s.exitOf(c.View, k)
 	if fsm.IsQuarantinedWithoutPod(k) {
-		w.QuarantineEndsAt = beacon.QuarantineEnd(c.View, k, clockOf(s.cfg.Chain), time.Now())
+		w.QuarantineEndsAt = watcher.QuarantineEnd(c.View, k, clockOf(s.cfg.Chain), time.Now())
 	}
 	if s.cfg.Queued == nil || k.GetValidatorStatus() != "" {
 		return w

@@ -17,6 +17,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/stake"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/ratelimit"
@@ -100,13 +101,13 @@ type Config struct {
 	// KeyDuties returns a validator's duties as the chain recorded them. It is nil without a beacon
 	// node. If it is set, an operator's confirmation alone does not end a key's quarantine: the
 	// chain must also show that the key is inactive.
-	KeyDuties func(index uint64) (beacon.KeyDuties, bool)
+	KeyDuties func(index uint64) (watcher.KeyDuties, bool)
 	// BeforeGenesis reports whether the beacon nodes show that the chain has yet to begin. It can
 	// be nil.
 	BeforeGenesis func(context.Context) bool
 	// Queued returns the place of a key in the beacon chain's queue of deposits. It is nil without
 	// a beacon node.
-	Queued func(pubkey []byte) (beacon.QueuePlace, bool)
+	Queued func(pubkey []byte) (watcher.QueuePlace, bool)
 	// QueueObstacle returns why the beacon chain currently ignores all operations of the given
 	// kind, or "" if the chain accepts them. The function is nil without a beacon node.
 	QueueObstacle func(context.Context, *fsmpb.StakeOperation) (string, error)
@@ -134,7 +135,7 @@ type Config struct {
 	AgreedChain func(context.Context) (beacon.Justified, error)
 	// ChainSummary returns what this node has last read from the beacon chain, or nil. The function
 	// is nil without a beacon node.
-	ChainSummary func() *beacon.Summary
+	ChainSummary func() *watcher.Summary
 	// MissingDeposits returns the given keys that have no deposit on the chain. It is nil without
 	// an execution client.
 	MissingDeposits func(context.Context, []validator.PublicKey) ([]validator.PublicKey, error)

@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 )
 
 // Chain has the parameters of the beacon chain for slashing protection.
@@ -24,11 +24,11 @@ type Chain struct {
 }
 
 // clockOf returns the chain's clock, which is zero for a nil chain.
-func clockOf(c *Chain) beacon.Clock {
+func clockOf(c *Chain) beaconapi.Clock {
 	if c == nil {
-		return beacon.Clock{}
+		return beaconapi.Clock{}
 	}
-	return beacon.Clock{
+	return beaconapi.Clock{
 		Genesis:  c.GenesisTime,
 		Slot:     time.Duration(c.SecondsPerSlot) * time.Second,
 		PerEpoch: uint64(c.SlotsPerEpoch), //nolint:gosec // positive

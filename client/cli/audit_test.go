@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/client/auditverify"
 	"github.com/keysteward/keysteward/client/cli/internal/admin"
 	"github.com/keysteward/keysteward/client/clienttest"
+	"github.com/keysteward/keysteward/client/internal/auditverify"
 	"github.com/keysteward/keysteward/fsm/audit"
 )
 

@@ -12,7 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/test/timetest"
@@ -30,7 +31,7 @@ type simFork struct {
 	begins, firstBlock uint64
 	// lastWorthless is the last slot in which a message with the wrong version was signed.
 	lastWorthless uint64
-	versions      *beacon.ForkVersions
+	versions      *confirm.ForkVersions
 }
 
 // newBeaconNode returns the cluster's beacon node. A block arrives just before the slot's duties.
@@ -58,12 +59,12 @@ func (s *simulation) scheduleFork(ctx context.Context) {
 	s.fork.begins = nextEpochStart(s.slot) + simSlots
 	s.fork.firstBlock = s.fork.begins + s.random.Uint64N(2)*s.random.Uint64N(simSlots+2)
 	s.logf("the fork begins in slot %d, and has a block in slot %d", s.fork.begins, s.fork.firstBlock)
-	cfg := beacon.Config{
+	cfg := beaconapi.Config{
 		URL:     "http://127.0.0.1:1",
 		Network: validator.Network{ChainID: 1},
 		HTTP:    &http.Client{Transport: s.newBeaconNode()},
 	}
-	versions, err := beacon.NewForkVersions(cfg, s.genesis, simSlotTime, simSlots)
+	versions, err := confirm.NewForkVersions(cfg, s.genesis, simSlotTime, simSlots)
 	require.NoError(s.t, err)
 	s.fork.versions = versions
 	s.running.Go(func() { versions.Run(ctx) })

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/datadir"
 	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/link"
 )
@@ -39,7 +40,7 @@ type copyCheck struct {
 	settled string
 }
 
-// run stops the node if it has a twin, and then returns [node.ErrOutdatedCopy]. Any other error
+// run stops the node if it has a twin, and then returns [datadir.ErrOutdatedCopy]. Any other error
 // says why it may have one.
 func (c *copyCheck) run(ctx context.Context, self node.Member) error {
 	recorded := cmp.Or(self.Stored, self.Address)
@@ -50,7 +51,7 @@ func (c *copyCheck) run(ctx context.Context, self node.Member) error {
 	switch {
 	case found == occupantTwin:
 		c.node.StopAsCopy(recorded)
-		return node.ErrOutdatedCopy
+		return datadir.ErrOutdatedCopy
 	case found == occupantSelf, recorded == c.address:
 		c.settled = recorded
 	case found == occupantUnknown:

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/datadir"
 	"github.com/keysteward/keysteward/node/pki/pkitest"
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
@@ -66,7 +67,7 @@ func requireStopsAsCopy(t *testing.T, p *testNode) {
 	t.Helper()
 	select {
 	case err := <-p.node.Failed():
-		require.ErrorIs(t, err, node.ErrOutdatedCopy)
+		require.ErrorIs(t, err, datadir.ErrOutdatedCopy)
 	case <-time.After(patience):
 		require.FailNow(t, "the copy keeps running", p.name)
 	}

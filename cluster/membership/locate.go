@@ -11,6 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/datadir"
 	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/sleep"
 )
@@ -36,7 +37,7 @@ func locateMembers(ctx context.Context, p *peerProtocol) error {
 			doubt = check.run(ctx, self)
 		}
 		switch {
-		case errors.Is(doubt, node.ErrOutdatedCopy):
+		case errors.Is(doubt, datadir.ErrOutdatedCopy):
 			return nil // The node has reported its failure.
 		case doubt != nil:
 			// A node that may be a copy must not find the other copies.

@@ -9,10 +9,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/validators"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	execution "github.com/keysteward/keysteward/node/ethereum/chain"
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
 )
@@ -45,9 +47,9 @@ func (*urlList) Type() string { return "string" }
 
 func (l *urlList) urls() []string { return strings.Split(string(*l), "\n") }
 
-func (o *options) beaconConfig() (beacon.Config, error) {
+func (o *options) beaconConfig() (beaconapi.Config, error) {
 	urls := o.beaconAPI.urls()
-	cfg := beacon.Config{URL: urls[0], Fallbacks: urls[1:], Services: o.beaconNodes, HTTP: o.sockets.httpClient()}
+	cfg := beaconapi.Config{URL: urls[0], Fallbacks: urls[1:], Services: o.beaconNodes, HTTP: o.sockets.httpClient()}
 	if o.deposits.network == "" {
 		return cfg, errors.New("--beacon-api needs --network, so that exits on another network cannot retire keys")
 	}
@@ -96,7 +98,7 @@ func (o *options) addExitControllers(c *components) error {
 	return nil
 }
 
-func (c *components) reportBeacon(r *overview.Report) {
+func (c *components) reportBeacon(r *facts.Report) {
 	if c.beacon == nil {
 		return
 	}
@@ -111,7 +113,7 @@ func (c *components) reportBeacon(r *overview.Report) {
 	}
 	problems, usable := c.beacon.Problems()
 	for _, p := range problems {
-		r.BeaconProblems = append(r.BeaconProblems, overview.BeaconProblem(p))
+		r.BeaconProblems = append(r.BeaconProblems, facts.BeaconProblem(p))
 		r.BeaconUsable = usable
 	}
 }
@@ -204,17 +206,17 @@ func (o *options) addWatcher(c *components, chain *validators.Chain) error {
 	cfg.Logger = c.log
 	cfg.Metrics = c.metrics
 	if len(o.deposits.rpc) > 0 {
-		cfg.Transactions = func(ctx context.Context, blockHash [32]byte) ([]beacon.Transaction, error) {
+		cfg.Transactions = func(ctx context.Context, blockHash [32]byte) ([]beaconapi.Transaction, error) {
 			found, err := execution.Transactions(ctx, o.deposits.clients, o.deposits.rpc, blockHash)
-			list := make([]beacon.Transaction, len(found))
+			list := make([]beaconapi.Transaction, len(found))
 			for i, tx := range found {
-				list[i] = beacon.Transaction(tx)
+				list[i] = beaconapi.Transaction(tx)
 			}
 			return list, err
 		}
 	}
 	//nolint:gosec // positive
-	c.dutyWatcher, err = beacon.NewWatcher(cfg, chain.GenesisTime, slot, uint64(chain.SlotsPerEpoch))
+	c.dutyWatcher, err = watcher.New(cfg, chain.GenesisTime, slot, uint64(chain.SlotsPerEpoch))
 	if err != nil {
 		return fmt.Errorf("--beacon-api: %w", err)
 	}
@@ -222,14 +224,14 @@ func (o *options) addWatcher(c *components, chain *validators.Chain) error {
 		node.ControllerFunc("watcher", func(ctx context.Context, s *node.Session) error {
 			c.dutyWatcher.SendResultsTo(c.signer.Shares().RecordChain)
 			from, to := s.WithoutLeader()
-			return c.dutyWatcher.Run(ctx, s, c.overview.Reports.Chain(), beacon.Span{From: from, To: to})
+			return c.dutyWatcher.Run(ctx, s, c.overview.Reports.Chain(), watcher.Span{From: from, To: to})
 		}))
 	return c.addJustifiedRecorder(cfg, chain)
 }
 
 // addJustifiedRecorder adds the controller that records the highest justified epoch. The slashing
 // protection files that come with keystores use it as their source epoch.
-func (c *components) addJustifiedRecorder(cfg beacon.Config, chain *validators.Chain) error {
+func (c *components) addJustifiedRecorder(cfg beaconapi.Config, chain *validators.Chain) error {
 	slot := time.Duration(chain.SecondsPerSlot) * time.Second
 	perEpoch := uint64(chain.SlotsPerEpoch) //nolint:gosec // positive
 	recorder, err := beacon.NewJustifiedRecorder(cfg, chain.GenesisTime, slot, perEpoch)
@@ -243,9 +245,9 @@ func (c *components) addJustifiedRecorder(cfg beacon.Config, chain *validators.C
 
 // checkForks reports whether the chain runs forks that this version does not know. Without a duty
 // watcher, it returns a completed check with no unknown forks, so that deposits do not wait.
-func (c *components) checkForks() beacon.ForkCheck {
+func (c *components) checkForks() watcher.ForkCheck {
 	if c.dutyWatcher == nil {
-		return beacon.ForkCheck{Asked: true, Answered: true}
+		return watcher.ForkCheck{Asked: true, Answered: true}
 	}
 	return c.dutyWatcher.CheckForks(time.Now())
 }

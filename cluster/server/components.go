@@ -31,6 +31,8 @@ import (
 	"github.com/keysteward/keysteward/node/backup/schedule"
 	"github.com/keysteward/keysteward/node/clouds"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
 	"github.com/keysteward/keysteward/node/ethereum/epochs"
 	"github.com/keysteward/keysteward/node/ethereum/keys"
@@ -75,7 +77,7 @@ type components struct {
 	// beacon is nil without --beacon-api.
 	beacon *beacon.Controller
 	// dutyWatcher is nil without --beacon-api, or if the genesis time of the chain is unknown.
-	dutyWatcher *beacon.Watcher
+	dutyWatcher *watcher.Watcher
 	// genesis watches the genesis time of a custom network. It is nil without --beacon-api, and on
 	// a public network.
 	genesis *beacon.Genesis
@@ -109,7 +111,7 @@ type components struct {
 	signerListener net.Listener
 	// confirmer checks attestations against the beacon nodes. It is nil without
 	// --confirm-attestations.
-	confirmer *beacon.Confirmer
+	confirmer *confirm.Confirmer
 	// openedSigner holds the same pointer as the field signer. It is atomic because the node's
 	// goroutines read it, and they start before the signer is created.
 	openedSigner atomic.Pointer[signer.Signer]

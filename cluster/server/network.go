@@ -16,7 +16,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/validators"
 	"github.com/keysteward/keysteward/client/cli"
 	"github.com/keysteward/keysteward/fsm"
@@ -24,6 +24,7 @@ import (
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/atomicfile"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/outside"
 	"github.com/keysteward/keysteward/node/sleep"
@@ -174,7 +175,7 @@ func (o *options) learnNetwork(ctx context.Context) error {
 	}
 	p, err := askBeaconNodes(ctx, services, o.beaconAPI.urls())
 	switch {
-	case errors.Is(err, beacon.ErrConfig):
+	case errors.Is(err, beaconapi.ErrConfig):
 		return cli.UsageError(fmt.Errorf("--beacon-api: %w", err))
 	case err != nil && o.needsNetworkParameters():
 		return fmt.Errorf("cannot read the parameters of the custom network from a beacon node: %w", err)
@@ -214,18 +215,18 @@ func (o *options) needsNetworkParameters() bool {
 // does not decide. In a tie, the order of urls decides.
 func askBeaconNodes(
 	ctx context.Context, services *outside.Services, urls []string,
-) (best beacon.Parameters, err error) {
-	answers := make([]beacon.Parameters, len(urls))
+) (best beaconapi.Parameters, err error) {
+	answers := make([]beaconapi.Parameters, len(urls))
 	failures := make([]error, len(urls))
 	var asking sync.WaitGroup
 	for i, url := range urls {
 		asking.Go(func() {
-			answers[i], failures[i] = beacon.AskParameters(ctx,
-				beacon.Config{URL: url, Services: services, Timeout: networkTimeout})
+			answers[i], failures[i] = beaconapi.AskParameters(ctx,
+				beaconapi.Config{URL: url, Services: services, Timeout: networkTimeout})
 		})
 	}
 	asking.Wait()
-	votes := make(map[beacon.Parameters]int)
+	votes := make(map[beaconapi.Parameters]int)
 	for i, p := range answers {
 		if failures[i] == nil {
 			votes[p]++
@@ -234,7 +235,7 @@ func askBeaconNodes(
 	if len(votes) == 0 {
 		return best, errors.Join(failures...)
 	}
-	return slices.MaxFunc(answers, func(a, b beacon.Parameters) int { return votes[a] - votes[b] }), nil
+	return slices.MaxFunc(answers, func(a, b beaconapi.Parameters) int { return votes[a] - votes[b] }), nil
 }
 
 func (o *depositOptions) compareNetwork(answers map[string]string) (err error) {
@@ -368,7 +369,7 @@ func (c *components) checkChain(view *fsm.View) error {
 // chainNotes returns a line for /readyz while [components.checkChain] fails.
 func (c *components) chainNotes() []node.Check {
 	if err := c.checkChain(c.node.View()); err != nil {
-		return []node.Check{{Name: overview.ChainCheck, Detail: err.Error()}}
+		return []node.Check{{Name: facts.ChainCheck, Detail: err.Error()}}
 	}
 	return nil
 }

@@ -9,11 +9,12 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/operation"
 	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	execution "github.com/keysteward/keysteward/node/ethereum/chain"
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
@@ -25,14 +26,14 @@ func (o *options) addOverview(c *components, d deposits.Config) {
 	c.memberTransport = c.link.Client(time.Minute).Transport
 	c.overview = overview.Config{
 		Network: o.deposits.network,
-		Reports: overview.NewReports(func() overview.Report {
+		Reports: facts.NewReports(func() facts.Report {
 			r := c.ownReport(o.version)
 			r.HoldsLevel = o.node.maxFeatureLevel > 0 && o.node.maxFeatureLevel < fsm.FeatureLevel
 			r.WithoutExecution = !d.Configured()
 			return r
 		}, c.memberTransport),
 		Epochs:      c.epochLedger,
-		KeyEpochs:   func(index uint64) beacon.RecentDuties { return c.dutyWatcher.Recent(index) },
+		KeyEpochs:   func(index uint64) watcher.RecentDuties { return c.dutyWatcher.Recent(index) },
 		IsCurrent:   func() bool { return c.freshness.Current() },
 		LearnBackup: c.learnBackup,
 		Gloas:       execution.GloasTime(o.deposits.network),
@@ -48,10 +49,10 @@ func (o *options) addOverview(c *components, d deposits.Config) {
 // about membership.
 func (c *components) memberHandlers() map[string]http.Handler {
 	handlers := map[string]http.Handler{
-		overview.ReportPath:    c.overview.Reports,
-		overview.KeyEpochsPath: c.overview.KeyEpochs,
-		node.FreshnessPath:     c.freshness,
-		node.WallClockPath:     c.node.WallClock(),
+		facts.ReportPath:    c.overview.Reports,
+		facts.KeyEpochsPath: c.overview.KeyEpochs,
+		node.FreshnessPath:  c.freshness,
+		node.WallClockPath:  c.node.WallClock(),
 		httpserver.ForwardPath: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			// c.api does not exist yet when this handler is created, so it is read at each request.
 			c.api.ServeForwarded(w, r)
@@ -66,8 +67,8 @@ func (c *components) memberHandlers() map[string]http.Handler {
 	return handlers
 }
 
-func (c *components) ownReport(version string) overview.Report {
-	r := overview.Report{
+func (c *components) ownReport(version string) facts.Report {
+	r := facts.Report{
 		ID: c.node.ID(), Version: version, Applied: c.node.Status().AppliedIndex, Snapshot: c.node.LastSnapshot(),
 		Failing: make(map[string]string), Backups: wire.Backups{Node: c.node.ID()},
 	}
@@ -100,7 +101,7 @@ func (c *components) ownReport(version string) overview.Report {
 	}
 	c.reportBeacon(&r)
 	for _, refused := range c.refusedExits.Recent(c.node.View(), time.Now()) {
-		r.RefusedExits = append(r.RefusedExits, overview.RefusedExit(refused))
+		r.RefusedExits = append(r.RefusedExits, facts.RefusedExit(refused))
 	}
 	r.Signer = c.signer != nil
 	if r.Signer {
@@ -126,7 +127,7 @@ func (c *components) signsWithToken(p podtoken.Pod) bool {
 	return holds && (a.GetRemote() || a.GetLeaseUntilMs() > 0)
 }
 
-func (c *components) reportDuties(r *overview.Report) {
+func (c *components) reportDuties(r *facts.Report) {
 	hours, refusals := c.signer.Duties()
 	for _, h := range hours {
 		r.Duties = append(r.Duties, wire.DutyHour{Start: h.Start, Signed: h.Signed, Missed: h.Missed})
@@ -147,7 +148,7 @@ func (c *components) reportDuties(r *overview.Report) {
 		slashable := k.Reason == string(fsm.Slashable)
 		dutyWithoutKey := k.Duty && k.Reason == string(fsm.NotHolder)
 		if slashable || dutyWithoutKey {
-			r.Conflicts = append(r.Conflicts, overview.Conflict{
+			r.Conflicts = append(r.Conflicts, facts.Conflict{
 				Namespace: k.Namespace,
 				Pod:       k.Pod,
 				UID:       k.UID,

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/node/logqueue"
 )
 
@@ -34,7 +34,7 @@ func TestMemberReportsWhetherItCanSearchForDeposits(t *testing.T) {
 
 		answer := httptest.NewRecorder()
 		c.overview.Reports.ServeHTTP(answer, httptest.NewRequest(http.MethodPost, "/", nil))
-		var report overview.Report
+		var report facts.Report
 		require.NoError(t, json.Unmarshal(answer.Body.Bytes(), &report))
 		require.Equal(t, withoutExecution, report.WithoutExecution, more)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/keysteward/keysteward/api/validators"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/outside"
@@ -36,18 +36,18 @@ func (o *signerOptions) bind(f *pflag.FlagSet) {
 	f.IntVar(&o.confirmAttestations, "confirm-attestations", 0,
 		"number of beacon nodes that must confirm an attestation's source and target before it is signed; "+
 			"must be a majority of those in --beacon-api (0: no check)")
-	f.StringVar(&o.confirmMode, "confirm-mode", string(beacon.Enforce),
+	f.StringVar(&o.confirmMode, "confirm-mode", string(confirm.Enforce),
 		"action if too few beacon nodes confirm an attestation: warn (sign it), enforce "+
 			"(refuse it if a beacon node disagrees, sign it if the others are silent) or strict (refuse it)")
 }
 
-func (o *signerOptions) confirmation() beacon.Confirmation {
-	return beacon.Confirmation{Needed: o.confirmAttestations, Mode: beacon.Mode(o.confirmMode)}
+func (o *signerOptions) confirmation() confirm.Confirmation {
+	return confirm.Confirmation{Needed: o.confirmAttestations, Mode: confirm.Mode(o.confirmMode)}
 }
 
 func (o *signerOptions) checkConfirmation(beaconAPI urlList) error {
 	switch {
-	case o.confirmAttestations == 0 && o.confirmMode != string(beacon.Enforce):
+	case o.confirmAttestations == 0 && o.confirmMode != string(confirm.Enforce):
 		return fmt.Errorf("--confirm-mode %s needs --confirm-attestations", o.confirmMode)
 	case o.confirmAttestations == 0:
 		return nil
@@ -122,7 +122,7 @@ func (o *options) openSigner(ctx context.Context, c *components, keys signer.Key
 
 // newConfirmer creates the component that checks attestations against the beacon nodes before they
 // are signed. It returns nil without --confirm-attestations.
-func (o *options) newConfirmer(c *components, chain *validators.Chain) (*beacon.Confirmer, error) {
+func (o *options) newConfirmer(c *components, chain *validators.Chain) (*confirm.Confirmer, error) {
 	if o.signer.confirmAttestations == 0 {
 		return nil, nil
 	}
@@ -132,12 +132,12 @@ func (o *options) newConfirmer(c *components, chain *validators.Chain) (*beacon.
 	}
 	cfg.Metrics = c.metrics
 	slot := time.Duration(chain.SecondsPerSlot) * time.Second
-	return beacon.NewConfirmer(cfg, o.signer.confirmation(), chain.GenesisTime, slot, c.signerNetwork.SlotsPerEpoch)
+	return confirm.NewConfirmer(cfg, o.signer.confirmation(), chain.GenesisTime, slot, c.signerNetwork.SlotsPerEpoch)
 }
 
 // newForkVersions creates the component that knows which fork versions a later fork has superseded.
 // It returns nil without --beacon-api.
-func (o *options) newForkVersions(c *components, chain *validators.Chain) (*beacon.ForkVersions, error) {
+func (o *options) newForkVersions(c *components, chain *validators.Chain) (*confirm.ForkVersions, error) {
 	if o.beaconAPI == "" {
 		return nil, nil
 	}
@@ -147,7 +147,7 @@ func (o *options) newForkVersions(c *components, chain *validators.Chain) (*beac
 	}
 	cfg.Metrics = c.metrics
 	slot := time.Duration(chain.SecondsPerSlot) * time.Second
-	return beacon.NewForkVersions(cfg, chain.GenesisTime, slot, c.signerNetwork.SlotsPerEpoch)
+	return confirm.NewForkVersions(cfg, chain.GenesisTime, slot, c.signerNetwork.SlotsPerEpoch)
 }
 
 // whyUnfitToLead returns why this node should not be the leader, or an empty string. The possible

@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/pflag"
 
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/cluster/membership"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/link"
@@ -167,7 +167,7 @@ func (c certificates) checkCAs() error {
 // caNotes returns a line for /readyz while [certificates.checkCAs] fails.
 func (c certificates) caNotes() []node.Check {
 	if err := c.checkCAs(); err != nil {
-		return []node.Check{{Name: overview.AuthoritiesCheck, Detail: err.Error()}}
+		return []node.Check{{Name: facts.AuthoritiesCheck, Detail: err.Error()}}
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/signerreason"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/shell"
 )
@@ -38,7 +38,7 @@ const Advice = "Find out which chain the former signers followed. After a restor
 // beacon nodes has stayed below the key's assumed source. It returns false while the beacon node's
 // head is before the key's watermark (its highest target epoch), because the beacon node may only
 // be lagging.
-func Waits(view *fsm.View, h *fsmpb.SigningHistory, chain beacon.Finality) bool {
+func Waits(view *fsm.View, h *fsmpb.SigningHistory, chain watcher.Finality) bool {
 	watermark := h.GetAttestation().GetTarget()
 	staysBelow := h.GetAssumedSource() > chain.Justified && chain.Present >= watermark+graceEpochs
 	return staysBelow && chain.Head >= watermark && view.IsWithSigner(view.Key(h.GetPubkey()))
@@ -97,7 +97,7 @@ type Pool struct {
 
 // ByPool returns the pools that have waiting keys, by name. It visits every key with an assumed
 // source above the justified epoch.
-func ByPool(view *fsm.View, chain beacon.Finality) map[string]*Pool {
+func ByPool(view *fsm.View, chain watcher.Finality) map[string]*Pool {
 	pools := make(map[string]*Pool)
 	for _, h := range view.AssumedAbove(chain.Justified) {
 		if !Waits(view, h, chain) {

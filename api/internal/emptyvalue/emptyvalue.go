@@ -7,7 +7,7 @@ import (
 	"math"
 	"reflect"
 
-	"github.com/keysteward/keysteward/api/jsonbody"
+	"github.com/keysteward/keysteward/api/internal/jsonbody"
 	"github.com/keysteward/keysteward/api/wire"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/api/page/internal/address"
-	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/format"
 )

@@ -11,33 +11,33 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api"
-	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 )
 
-func chainSummary(now time.Time) *beacon.Summary {
-	stopped := beacon.Holder{Pool: "default", Namespace: "core", Pod: "remote-0"}
-	working := beacon.Holder{Namespace: "core", Pod: "files-0"}
-	s := &beacon.Summary{
+func chainSummary(now time.Time) *watcher.Summary {
+	stopped := watcher.Holder{Pool: "default", Namespace: "core", Pod: "remote-0"}
+	working := watcher.Holder{Namespace: "core", Pod: "files-0"}
+	s := &watcher.Summary{
 		Epoch: 41_230, Ended: now,
-		Pools: []beacon.Group{{
-			Holder: beacon.Holder{Pool: "default"},
-			Counts: beacon.Counts{Attested: 4, MissedAttestations: 4},
+		Pools: []watcher.Group{{
+			Holder: watcher.Holder{Pool: "default"},
+			Counts: watcher.Counts{Attested: 4, MissedAttestations: 4},
 		}},
-		Pods: []beacon.Group{
-			{Holder: stopped, Counts: beacon.Counts{MissedAttestations: 4}, Failing: 4, Why: beacon.WhyNotSigned},
-			{Holder: working, Counts: beacon.Counts{Attested: 4}},
+		Pods: []watcher.Group{
+			{Holder: stopped, Counts: watcher.Counts{MissedAttestations: 4}, Failing: 4, Why: watcher.WhyNotSigned},
+			{Holder: working, Counts: watcher.Counts{Attested: 4}},
 		},
-		Upcoming: []beacon.Proposal{{Holder: working, At: now.Add(time.Hour)}},
+		Upcoming: []watcher.Proposal{{Holder: working, At: now.Add(time.Hour)}},
 	}
 	for hours, missed := range map[int]int64{0: 8, 1: 0, 7: 1} {
-		s.Hours = append(s.Hours, beacon.Hour{
+		s.Hours = append(s.Hours, watcher.Hour{
 			Start:  now.Truncate(time.Hour).Add(-time.Duration(hours) * time.Hour),
-			Counts: beacon.Counts{Attested: 600, MissedAttestations: missed, Proposed: 1},
+			Counts: watcher.Counts{Attested: 600, MissedAttestations: missed, Proposed: 1},
 		})
 	}
 	return s
@@ -45,12 +45,12 @@ func chainSummary(now time.Time) *beacon.Summary {
 
 func TestMissedDutiesAndPauses(t *testing.T) {
 	t.Parallel()
-	report := overview.Report{ID: "ks-0", Signer: true, Chain: chainSummary(time.Now().UTC())}
+	report := facts.Report{ID: "ks-0", Signer: true, Chain: chainSummary(time.Now().UTC())}
 	for minutes := range 10 {
 		start := time.Now().Add(-time.Duration(minutes) * time.Minute)
 		report.Commits = append(report.Commits, wire.CommitMinute{Start: start, Entries: 12, MedianMs: 2, P99Ms: 5})
 	}
-	reports := overview.NewReports(func() overview.Report { return report }, http.DefaultTransport)
+	reports := facts.NewReports(func() facts.Report { return report }, http.DefaultTransport)
 	f := newFixture(t, func(c *api.Config) { c.Overview.Reports = reports })
 	go reports.Run(t.Context(), func() node.Status {
 		return node.Status{NodeID: "ks-0", Peers: []node.Peer{{ID: "ks-0"}}}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/signerproxy"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
 )
 
 var allSigned = map[int]int{http.StatusOK: keyCount}
@@ -75,11 +75,11 @@ func TestMemberWithoutBeaconNodeSignsNoDisputedVote(t *testing.T) {
 		"former fork":               {healthy, (*cluster).voteOfFormerFork, http.StatusPreconditionFailed},
 	} {
 		states := [3]beaconState{row.state, row.state, unreachable}
-		withCluster(t, danger+"/the blind member would sign", beacon.Enforce, states, func(c *cluster) {
+		withCluster(t, danger+"/the blind member would sign", confirm.Enforce, states, func(c *cluster) {
 			c.pod(func(cfg *signerproxy.Config) { slices.Reverse(cfg.Client.Servers) }).mustSign(row.vote(c))
 		})
 		for name, fault := range faults {
-			withCluster(t, danger+"/the first member "+name, beacon.Enforce, states, func(c *cluster) {
+			withCluster(t, danger+"/the first member "+name, confirm.Enforce, states, func(c *cluster) {
 				p := c.podAfterFault(fault)
 				require.Equal(c, map[int]int{row.status: keyCount}, p.signWithAll(row.vote(c)))
 				require.Zero(c, c.members[2].asked.Load())
@@ -92,7 +92,7 @@ func TestMemberWithoutBeaconNodeSignsNoDisputedVote(t *testing.T) {
 func TestRightVoteIsSignedWhenItsLateBlockArrives(t *testing.T) {
 	t.Parallel()
 	for name, fault := range faults {
-		withCluster(t, "the first member "+name, beacon.Enforce, [3]beaconState{late, late, late}, func(c *cluster) {
+		withCluster(t, "the first member "+name, confirm.Enforce, [3]beaconState{late, late, late}, func(c *cluster) {
 			require.Equal(c, allSigned, c.podAfterFault(fault).signWithAll(c.rightVote()))
 			require.WithinDuration(c, c.chain.Start(firstSlot).Add(lateBy), time.Now(), 100*time.Millisecond)
 			for _, m := range c.members {
@@ -105,7 +105,7 @@ func TestRightVoteIsSignedWhenItsLateBlockArrives(t *testing.T) {
 func TestMemberFailureDuringConfirmationCostsNoVote(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"disconnects", "hangs", "fails"} {
-		withCluster(t, name, beacon.Enforce, [3]beaconState{late, late, late}, func(c *cluster) {
+		withCluster(t, name, confirm.Enforce, [3]beaconState{late, late, late}, func(c *cluster) {
 			time.AfterFunc(500*time.Millisecond, func() { c.members[0].replaceBy(faults[name]) })
 			require.Equal(c, allSigned, c.podAfterFault(nil).signWithAll(c.rightVote()))
 		})
@@ -114,7 +114,7 @@ func TestMemberFailureDuringConfirmationCostsNoVote(t *testing.T) {
 
 func TestUnconfirmedVoteIsCountedOnce(t *testing.T) {
 	t.Parallel()
-	withCluster(t, "enforce", beacon.Enforce, [3]beaconState{lacksBlock, healthy, healthy}, func(c *cluster) {
+	withCluster(t, "enforce", confirm.Enforce, [3]beaconState{lacksBlock, healthy, healthy}, func(c *cluster) {
 		require.Contains(c, c.pod().sign(c.rightVote()).Body.String(), "the beacon nodes have no block for slot 400")
 		require.Equal(c, map[string]int64{"unavailable": 1}, c.members[0].counted())
 		_, refusals := c.members[0].Duties()
@@ -124,7 +124,7 @@ func TestUnconfirmedVoteIsCountedOnce(t *testing.T) {
 
 func TestWaitingVoteStaysWithItsMemberBehindALoadBalancer(t *testing.T) {
 	t.Parallel()
-	withCluster(t, "enforce", beacon.Enforce, [3]beaconState{late, late, unreachable}, func(c *cluster) {
+	withCluster(t, "enforce", confirm.Enforce, [3]beaconState{late, late, unreachable}, func(c *cluster) {
 		var requests atomic.Int64
 		c.members[0].replaceBy(func(w http.ResponseWriter, r *http.Request) {
 			turn := requests.Add(1) - 1
@@ -138,7 +138,7 @@ func TestWaitingVoteStaysWithItsMemberBehindALoadBalancer(t *testing.T) {
 
 func TestMemberWithoutBeaconNodeCostsNoVote(t *testing.T) {
 	t.Parallel()
-	for _, mode := range []beacon.Mode{beacon.Strict, beacon.Enforce, beacon.Warn} {
+	for _, mode := range []confirm.Mode{confirm.Strict, confirm.Enforce, confirm.Warn} {
 		for name, states := range map[string][3]beaconState{
 			"unreachable":           {unreachable, healthy, healthy},
 			"hanging":               {hanging, healthy, healthy},
@@ -154,10 +154,16 @@ func TestMemberWithoutBeaconNodeCostsNoVote(t *testing.T) {
 func TestStrictModeSignsNothingUnconfirmed(t *testing.T) {
 	t.Parallel()
 	refused := map[int]int{http.StatusPreconditionFailed: keyCount}
-	withCluster(t, "all are blind", beacon.Strict, [3]beaconState{unreachable, hanging, unreachable}, func(c *cluster) {
-		require.Equal(c, refused, c.pod().signWithAll(c.rightVote()))
-	})
-	withCluster(t, "the second objects", beacon.Strict,
+	withCluster(
+		t,
+		"all are blind",
+		confirm.Strict,
+		[3]beaconState{unreachable, hanging, unreachable},
+		func(c *cluster) {
+			require.Equal(c, refused, c.pod().signWithAll(c.rightVote()))
+		},
+	)
+	withCluster(t, "the second objects", confirm.Strict,
 		[3]beaconState{unreachable, healthy, healthy}, func(c *cluster) {
 			require.Equal(c, refused, c.pod().signWithAll(c.voteForInvalidChain()))
 			require.Zero(c, c.members[2].asked.Load())

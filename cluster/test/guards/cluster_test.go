@@ -25,7 +25,8 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
@@ -107,7 +108,7 @@ func (m *member) counted() map[string]int64 {
 
 // withCluster runs a parallel subtest. Each member's beacon node is in the given state from the
 // start.
-func withCluster(t *testing.T, name string, mode beacon.Mode, states [3]beaconState, test func(*cluster)) {
+func withCluster(t *testing.T, name string, mode confirm.Mode, states [3]beaconState, test func(*cluster)) {
 	t.Helper()
 	t.Run(name, func(t *testing.T) {
 		t.Parallel()
@@ -151,7 +152,7 @@ func (c *cluster) file(content []byte) string {
 	return name
 }
 
-func (c *cluster) startMember(mode beacon.Mode, state beaconState) *member {
+func (c *cluster) startMember(mode confirm.Mode, state beaconState) *member {
 	m := &member{beacon: c.newBeaconNode(state), address: rafttest.Address()}
 	name := fmt.Sprint("n", len(c.members))
 	link := rafttest.Link(c, rafttest.Address(), "", nil)
@@ -162,16 +163,16 @@ func (c *cluster) startMember(mode beacon.Mode, state beaconState) *member {
 	genesis := c.chain.Start(0)
 	cfg := signer.Config{Node: m.node, Link: link, Keys: plainKeys{}}
 	cfg.Chain = signer.Chain{GenesisTime: genesis, SecondsPerSlot: c.chain.SecondsPerSlot, SlotsPerEpoch: slotsPerEpoch}
-	beaconAPI := beacon.Config{
+	beaconAPI := beaconapi.Config{
 		URL:     "http://beacon.test",
 		Network: validator.Network{ChainID: 1},
 		HTTP:    &http.Client{Transport: m.beacon},
 	}
 	var err error
-	cfg.Confirmer, err = beacon.NewConfirmer(beaconAPI, beacon.Confirmation{Needed: 1, Mode: mode},
+	cfg.Confirmer, err = confirm.NewConfirmer(beaconAPI, confirm.Confirmation{Needed: 1, Mode: mode},
 		genesis, slotTime, slotsPerEpoch)
 	require.NoError(c, err)
-	cfg.ForkVersions, err = beacon.NewForkVersions(beaconAPI, genesis, slotTime, slotsPerEpoch)
+	cfg.ForkVersions, err = confirm.NewForkVersions(beaconAPI, genesis, slotTime, slotsPerEpoch)
 	require.NoError(c, err)
 	m.Signer, err = signer.New(cfg)
 	require.NoError(c, err)

@@ -14,7 +14,7 @@ import (
 
 	"github.com/keysteward/keysteward/client/signerproxy"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/sleep"
 )
@@ -88,7 +88,7 @@ func (p pod) timeToSign(request []byte) time.Duration {
 func TestBlockWaitsForATwinAndIsStillSigned(t *testing.T) {
 	t.Parallel()
 	for name, index := range map[string]int{"at a follower": 0, "at the leader": 2} {
-		withCluster(t, name, beacon.Warn, [3]beaconState{}, func(c *cluster) {
+		withCluster(t, name, confirm.Warn, [3]beaconState{}, func(c *cluster) {
 			loser, twin := c.afterLostBlock(c.members[index])
 			answered := make(chan *httptest.ResponseRecorder, 1)
 			go func() { answered <- loser.sign(c.chain.Block(nextSlot, 1)) }()

@@ -26,7 +26,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/signerreason"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
@@ -167,12 +167,12 @@ func TestRefusalReasonsPassThroughTheProxy(t *testing.T) {
 
 	for reason, row := range rows {
 		if row.provoke != nil {
-			withCluster(t, reason, beacon.Enforce, [3]beaconState{}, func(c *cluster) {
+			withCluster(t, reason, confirm.Enforce, [3]beaconState{}, func(c *cluster) {
 				c.check(reason, row.final, row.provoke)
 			})
 		}
 	}
-	withCluster(t, "injected", beacon.Enforce, [3]beaconState{}, func(c *cluster) {
+	withCluster(t, "injected", confirm.Enforce, [3]beaconState{}, func(c *cluster) {
 		for reason, row := range rows {
 			if row.provoke == nil {
 				c.check(reason, row.final, injected(reason))
@@ -269,7 +269,7 @@ func joinUnknownPool(c *cluster) answer {
 // time stands still until then.
 func TestMemberCatchesUpBeforeItRefusesAFeeRecipient(t *testing.T) {
 	t.Parallel()
-	withCluster(t, "follower", beacon.Enforce, [3]beaconState{}, func(c *cluster) {
+	withCluster(t, "follower", confirm.Enforce, [3]beaconState{}, func(c *cluster) {
 		p := c.pod()
 		for filler := range byte(10) {
 			p.mustSign(duties.Registration(c.keys[0], c.setRecipient(2+filler)))

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/datadir"
 	"github.com/keysteward/keysteward/node/failpoint"
 	"github.com/keysteward/keysteward/node/stablestore"
 )
@@ -26,7 +26,7 @@ func TestNodeIsKilledWhileConvertingTermAndVote(t *testing.T) {
 	require.NoError(t, l.StartNodes(t.Context()))
 	require.NoError(t, l.InitSeed(t.Context()))
 	before := idsIn(l.awaitVoters(t, 3))
-	for _, point := range []failpoint.Name{node.PointStableMissing, node.PointStableUncounted, node.PointStableCounts} {
+	for _, point := range []failpoint.Name{datadir.PointStableMissing, datadir.PointStableUncounted, datadir.PointStableCounts} {
 		l.stopNode(t, 1, syscall.SIGKILL)
 		data := l.DataDir(1)
 		require.NoError(t, errors.Join(os.Remove(filepath.Join(data, "format")),

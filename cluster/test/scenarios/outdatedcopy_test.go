@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/datadir"
 	"github.com/keysteward/keysteward/node/failpoint"
 	"github.com/keysteward/keysteward/node/test/porttest"
 )
@@ -40,11 +40,11 @@ func TestOutdatedCopyStaysMarkedAfterAKill(t *testing.T) {
 	l.startNode(t, original)
 	l.awaitVoters(t, 1)
 
-	require.NoError(t, points.Arm(node.PointCopyMarked))
+	require.NoError(t, points.Arm(datadir.PointMarked))
 	l.startNode(t, copied)
-	require.Equal(t, copied, l.awaitFailpoint(t, points, node.PointCopyMarked))
+	require.Equal(t, copied, l.awaitFailpoint(t, points, datadir.PointMarked))
 	l.stopNode(t, copied, syscall.SIGKILL)
-	require.NoError(t, points.Release(node.PointCopyMarked))
+	require.NoError(t, points.Release(datadir.PointMarked))
 	l.stopNode(t, original, syscall.SIGTERM)
 
 	folder := []string{"--data-dir", l.DataDir(copied)}

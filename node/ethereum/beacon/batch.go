@@ -10,7 +10,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/keystate"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -33,7 +33,7 @@ func nextBatch(view *fsm.View, from []byte, limit int) []*fsmpb.Key {
 
 // checkBatch reads the validators of one batch, records changes, and retires the keys of validators
 // that have exited or were slashed.
-func (c *Controller) checkBatch(ctx context.Context, s Session, keys []*fsmpb.Key) error {
+func (c *Controller) checkBatch(ctx context.Context, s keystate.Session, keys []*fsmpb.Key) error {
 	head, err := c.readBatch(ctx, beaconapi.StateHead, keys)
 	if err != nil {
 		return err
@@ -65,7 +65,7 @@ func (c *Controller) checkBatch(ctx context.Context, s Session, keys []*fsmpb.Ke
 // only a finalized deposit creates a validator. A key that an operator has imported again is not
 // retired.
 func (c *Controller) retireFrontRun(
-	ctx context.Context, s Session, keys []*fsmpb.Key, byKey map[validator.PublicKey]beaconapi.Validator,
+	ctx context.Context, s keystate.Session, keys []*fsmpb.Key, byKey map[validator.PublicKey]beaconapi.Validator,
 ) error {
 	view := s.View()
 	for _, k := range keys {
@@ -102,7 +102,7 @@ var errNotFinal = beaconapi.NoFailover("the beacon node's finalized state is ahe
 // validator's exit epoch is not after the finalized checkpoint. The key of a slashed validator is
 // always retired: the validator exits later, but no reorg can undo its offense.
 func (c *Controller) retireByCheckpoint(
-	ctx context.Context, s Session, keys []*fsmpb.Key, byKey map[validator.PublicKey]beaconapi.Validator,
+	ctx context.Context, s keystate.Session, keys []*fsmpb.Key, byKey map[validator.PublicKey]beaconapi.Validator,
 ) error {
 	_, finalized, err := c.client.Checkpoints(ctx)
 	if err != nil {
@@ -129,7 +129,12 @@ func keysToRetire(keys []*fsmpb.Key, byKey map[validator.PublicKey]beaconapi.Val
 
 // recordStatus records the validators that have changed. If a key's validator is no longer on the
 // chain, its status is cleared.
-func (c *Controller) recordStatus(ctx context.Context, s Session, keys []*fsmpb.Key, response batchResponse) error {
+func (c *Controller) recordStatus(
+	ctx context.Context,
+	s keystate.Session,
+	keys []*fsmpb.Key,
+	response batchResponse,
+) error {
 	cmd := &fsmpb.ObserveValidators{}
 	view := s.View()
 	for _, k := range keys {
@@ -155,7 +160,7 @@ func (c *Controller) recordStatus(ctx context.Context, s Session, keys []*fsmpb.
 // retire retires keys based on a finalized response, with one command per reason and status. A key
 // that a sync committee still needs is left to a later scan.
 func (c *Controller) retire(
-	ctx context.Context, s Session, keys []*fsmpb.Key, byKey map[validator.PublicKey]beaconapi.Validator,
+	ctx context.Context, s keystate.Session, keys []*fsmpb.Key, byKey map[validator.PublicKey]beaconapi.Validator,
 ) error {
 	type ending struct{ reason, status string }
 	var order []ending
@@ -191,7 +196,7 @@ func (e sessionError) Unwrap() error { return e.error }
 
 func endsSession(err error) bool { return errors.As(err, new(sessionError)) }
 
-func (c *Controller) propose(ctx context.Context, s Session, cmd *fsmpb.Command) error {
+func (c *Controller) propose(ctx context.Context, s keystate.Session, cmd *fsmpb.Command) error {
 	cmd.Caller = fsmpb.ControllerCaller("exits")
 	_, err := s.Propose(ctx, cmd)
 	if err == nil {

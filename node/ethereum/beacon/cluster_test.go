@@ -15,6 +15,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/fsmtest"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/test/logtest"
 )
@@ -117,10 +118,10 @@ func (c *cluster) status(pubkey []byte) string { return c.View().Key(pubkey).Get
 func (c *cluster) reason(pubkey []byte) string { return c.View().Key(pubkey).GetRetiredReason() }
 
 // newController returns a controller for the server, and its log.
-func newController(t *testing.T, s *server, change ...func(*Config)) (*Controller, *logtest.Log) {
+func newController(t *testing.T, s *server, change ...func(*beaconapi.Config)) (*Controller, *logtest.Log) {
 	t.Helper()
 	j := &logtest.Log{}
-	cfg := Config{URL: s.URL, Network: testNetwork, Logger: slog.New(slog.NewTextHandler(j, nil))}
+	cfg := beaconapi.Config{URL: s.URL, Network: testNetwork, Logger: slog.New(slog.NewTextHandler(j, nil))}
 	for _, f := range change {
 		f(&cfg)
 	}

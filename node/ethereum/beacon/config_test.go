@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/keystate"
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -25,25 +25,25 @@ import (
 
 func TestInvalidConfigIsRejected(t *testing.T) {
 	t.Parallel()
-	good := Config{URL: "https://user:hunter2@beacon.example:5052/key/", Network: testNetwork}
+	good := beaconapi.Config{URL: "https://user:hunter2@beacon.example:5052/key/", Network: testNetwork}
 	require.NoError(t, good.Check())
 	controller, err := New(good)
 	require.NoError(t, err)
 	require.Equal(t, 384*time.Second, controller.cfg.Every)
-	for name, change := range map[string]func(*Config){
-		"no URL":        func(c *Config) { c.URL = "" },
-		"no scheme":     func(c *Config) { c.URL = "beacon.example:5052" },
-		"other scheme":  func(c *Config) { c.URL = "ws://beacon.example" },
-		"no host":       func(c *Config) { c.URL = "http:///x" },
-		"fragment":      func(c *Config) { c.URL += "?a=b#c" },
-		"malformed":     func(c *Config) { c.URL = "http://[::1" },
-		"no network":    func(c *Config) { c.Network.ChainID = 0 },
-		"negative time": func(c *Config) { c.Every = -1 },
+	for name, change := range map[string]func(*beaconapi.Config){
+		"no URL":        func(c *beaconapi.Config) { c.URL = "" },
+		"no scheme":     func(c *beaconapi.Config) { c.URL = "beacon.example:5052" },
+		"other scheme":  func(c *beaconapi.Config) { c.URL = "ws://beacon.example" },
+		"no host":       func(c *beaconapi.Config) { c.URL = "http:///x" },
+		"fragment":      func(c *beaconapi.Config) { c.URL += "?a=b#c" },
+		"malformed":     func(c *beaconapi.Config) { c.URL = "http://[::1" },
+		"no network":    func(c *beaconapi.Config) { c.Network.ChainID = 0 },
+		"negative time": func(c *beaconapi.Config) { c.Every = -1 },
 	} {
 		c := good
 		change(&c)
 		_, err := New(c)
-		require.ErrorIs(t, err, ErrConfig, name)
+		require.ErrorIs(t, err, beaconapi.ErrConfig, name)
 		require.NotContains(t, err.Error(), "hunter2", name)
 	}
 	registry := prometheus.NewRegistry()
@@ -63,7 +63,7 @@ func TestRunScansOncePerEpochAndLogsErrorsOnce(t *testing.T) {
 		s.Syncing = true
 		j := &logtest.Log{}
 		registry := prometheus.NewRegistry()
-		d, err := New(Config{
+		d, err := New(beaconapi.Config{
 			URL: "http://beacon.example", Network: testNetwork, HTTP: &http.Client{Transport: s},
 			Logger: slog.New(slog.NewTextHandler(j, nil)), Metrics: registry,
 		})
@@ -74,7 +74,7 @@ func TestRunScansOncePerEpochAndLogsErrorsOnce(t *testing.T) {
 
 		synctest.Wait()
 		require.Len(t, s.Take("/syncing"), 1, "at once")
-		time.Sleep(3 * Epoch) //nolint:forbidigo // the clock of the bubble
+		time.Sleep(3 * beaconapi.Epoch) //nolint:forbidigo // the clock of the bubble
 		synctest.Wait()
 		require.Len(t, s.Take("/syncing"), 3)
 		require.Equal(t, 1, strings.Count(j.String(), "validator check incomplete"), j)
@@ -83,7 +83,7 @@ func TestRunScansOncePerEpochAndLogsErrorsOnce(t *testing.T) {
 
 		s.Stake(keys[0], "exited_unslashed")
 		s.Set(func(s *server) { s.Syncing = false })
-		time.Sleep(Epoch) //nolint:forbidigo // as above
+		time.Sleep(beaconapi.Epoch) //nolint:forbidigo // as above
 		synctest.Wait()
 		require.Equal(t, fsm.RetiredExited, c.reason(keys[0]))
 		require.Equal(t, 1, strings.Count(j.String(), "validator check recovered"))

@@ -8,13 +8,13 @@ import (
 	"maps"
 	"time"
 
-	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/keystate"
 )
 
 // Controller periodically checks the validators of all keys.
 type Controller struct {
-	cfg   Config
+	cfg   beaconapi.Config
 	nodes *beaconapi.Nodes
 	// client is the beacon node that is currently asked for the status of all keys.
 	client  *beaconapi.Client
@@ -35,7 +35,7 @@ type Controller struct {
 
 // New returns a controller without connecting to a beacon node. An error either wraps ErrConfig or
 // comes from registering the metrics.
-func New(cfg Config) (*Controller, error) {
+func New(cfg beaconapi.Config) (*Controller, error) {
 	n, err := beaconapi.NewNodes(cfg)
 	if err != nil {
 		return nil, err
@@ -49,7 +49,7 @@ func New(cfg Config) (*Controller, error) {
 
 // Run scans periodically until ctx ends, and then returns nil. Errors are logged, and the next scan
 // tries again. A controller must run in only one session at a time.
-func (c *Controller) Run(ctx context.Context, s Session) error {
+func (c *Controller) Run(ctx context.Context, s keystate.Session) error {
 	defer c.metrics.reset()
 	defer c.client.Config.HTTP.CloseIdleConnections()
 	tick := time.NewTicker(c.cfg.Every)
@@ -131,7 +131,7 @@ const maxFailures = 3
 
 // scanKeys checks all keys, beginning at c.scanCursor. An error means that some keys were not
 // checked.
-func (c *Controller) scanKeys(ctx context.Context, s Session) error {
+func (c *Controller) scanKeys(ctx context.Context, s keystate.Session) error {
 	from := c.scanCursor
 	counted := maps.Clone(c.metrics.statusCounts)
 	return c.nodes.Try(ctx, func(node *beaconapi.Client) error {
@@ -144,7 +144,7 @@ func (c *Controller) scanKeys(ctx context.Context, s Session) error {
 	})
 }
 
-func (c *Controller) scanWithNode(ctx context.Context, s Session) error {
+func (c *Controller) scanWithNode(ctx context.Context, s keystate.Session) error {
 	if err := c.client.CheckNode(ctx); err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -28,7 +28,7 @@ func TestOnlyChangesAreProposed(t *testing.T) {
 	v := s.Stake(keys[1], "pending_queued")
 	s.Stake(keys[2], "pending_lookahead") // a status of 2026
 	registry := prometheus.NewRegistry()
-	d, _ := newController(t, s, func(cfg *Config) { cfg.Metrics = registry })
+	d, _ := newController(t, s, func(cfg *beaconapi.Config) { cfg.Metrics = registry })
 	require.NoError(t, d.scanKeys(t.Context(), c))
 	d.metrics.recordScan(nil, 0, true)
 
@@ -256,7 +256,7 @@ func TestOneCommandPerReason(t *testing.T) {
 	for i, key := range keys {
 		s.Stake(key, []string{"exited_unslashed", "exited_slashed", "withdrawal_done"}[i%3])
 	}
-	d, _ := newController(t, s, func(cfg *Config) { cfg.Batch = 100 })
+	d, _ := newController(t, s, func(cfg *beaconapi.Config) { cfg.Batch = 100 })
 	require.NoError(t, d.scanKeys(t.Context(), c))
 	retirements := slices.DeleteFunc(c.proposals(), func(cmd *fsmpb.Command) bool { return cmd.GetRetireKeys() == nil })
 	require.Len(t, retirements, 3, "one command for each way to end")
@@ -272,7 +272,7 @@ func TestBatchesCoverEveryKey(t *testing.T) {
 	for _, key := range keys {
 		s.Stake(key, "active_ongoing")
 	}
-	d, _ := newController(t, s, func(cfg *Config) { cfg.Batch = 10 })
+	d, _ := newController(t, s, func(cfg *beaconapi.Config) { cfg.Batch = 10 })
 	require.NoError(t, d.scanKeys(t.Context(), c))
 	requests := s.Take("/validators")
 	require.Len(t, requests, 11)
@@ -310,7 +310,7 @@ func TestScanEndsOnlyAfterAnUncertainProposal(t *testing.T) {
 			for _, key := range keys {
 				s.Stake(key, "active_ongoing")
 			}
-			d, _ := newController(t, s, func(cfg *Config) { cfg.Batch = 1 })
+			d, _ := newController(t, s, func(cfg *beaconapi.Config) { cfg.Batch = 1 })
 			first := true
 			c.fail = func(*fsmpb.Command) error {
 				if first {
@@ -333,13 +333,13 @@ func TestRedirectsAreNotFollowedAndSecretsNotLogged(t *testing.T) {
 	s.Stake(keys[0], "exited_unslashed")
 	front := httptest.NewServer(http.RedirectHandler(s.URL+"/eth/v1/node/syncing", http.StatusTemporaryRedirect))
 	t.Cleanup(front.Close)
-	d, _ := newController(t, s, func(cfg *Config) { cfg.URL = front.URL })
+	d, _ := newController(t, s, func(cfg *beaconapi.Config) { cfg.URL = front.URL })
 	require.ErrorContains(t, d.scanKeys(t.Context(), c), "HTTP status 307")
 	require.Empty(t, s.Take(""), "a redirect was followed")
 
 	const secret = "my-access-key"
 	unreachable := "http://user:" + secret + "@127.0.0.1:1/" + secret
-	d, j := newController(t, s, func(cfg *Config) { cfg.URL = unreachable })
+	d, j := newController(t, s, func(cfg *beaconapi.Config) { cfg.URL = unreachable })
 	err := d.scanKeys(t.Context(), c)
 	require.ErrorContains(t, err, "127.0.0.1:1")
 	d.logChange(err)

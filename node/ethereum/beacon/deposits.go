@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
@@ -34,7 +34,7 @@ type Deposits struct {
 }
 
 // NewDeposits returns a reader without connecting to a beacon node. Errors wrap ErrConfig.
-func NewDeposits(cfg Config) (*Deposits, error) {
+func NewDeposits(cfg beaconapi.Config) (*Deposits, error) {
 	n, err := beaconapi.NewNodes(cfg)
 	if err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -17,7 +18,9 @@ func answering(t *testing.T, status int, body string) *Deposits {
 	t.Helper()
 	s := beacontest.New(t, testNetwork)
 	s.Intercept = beacontest.Reply("/", beacontest.Answer{Status: status, Body: body})
-	d, err := NewDeposits(Config{URL: "http://127.0.0.1", Network: testNetwork, HTTP: &http.Client{Transport: s}})
+	d, err := NewDeposits(
+		beaconapi.Config{URL: "http://127.0.0.1", Network: testNetwork, HTTP: &http.Client{Transport: s}},
+	)
 	require.NoError(t, err)
 	return d
 }
@@ -59,7 +62,9 @@ func TestValidatorWithoutAnActivationEpochFailsTheLookup(t *testing.T) {
 	s := beacontest.New(t, testNetwork)
 	key := validator.PublicKey{1}
 	s.Stake(key[:], "active_ongoing")
-	d, err := NewDeposits(Config{URL: "http://127.0.0.1", Network: testNetwork, HTTP: &http.Client{Transport: s}})
+	d, err := NewDeposits(
+		beaconapi.Config{URL: "http://127.0.0.1", Network: testNetwork, HTTP: &http.Client{Transport: s}},
+	)
 	require.NoError(t, err)
 	genesis, others, err := d.HeadValidators(t.Context(), []validator.PublicKey{key, {2}})
 	require.NoError(t, err)

@@ -27,7 +27,6 @@
 // used for voluntary exits and stake changes. [Genesis] notices that a custom network has yet to
 // begin, or was reset.
 //
-// The other names are aliases for the internal packages, and are documented there: [Watcher]
-// for package watcher, [Confirmer] and [ForkVersions] for package confirm, and [Config] for the
-// client in package beaconapi.
+// The packages below this one follow blocks (watcher), check votes for the signer (confirm), and
+// talk to beacon nodes (beaconapi).
 package beacon

@@ -13,6 +13,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -90,7 +91,7 @@ func TestExitGoesToAllBeaconNodes(t *testing.T) {
 			first.Set(answeringExits(c.first))
 			second.Set(answeringExits(c.second))
 			foreign.Set(func(s *server) { s.Network.ChainID++ })
-			e, err := NewExits(Config{
+			e, err := NewExits(beaconapi.Config{
 				URL:       first.URL,
 				Fallbacks: []string{second.URL, foreign.URL},
 				Network:   testNetwork,
@@ -123,7 +124,7 @@ func TestOnlySubmittedExitsAreSentUntilTheChainShowsThem(t *testing.T) {
 		return key
 	}
 	leadOnce := func() error {
-		d, _ := newController(t, first, func(cfg *Config) {
+		d, _ := newController(t, first, func(cfg *beaconapi.Config) {
 			cfg.Fallbacks = []string{second.URL}
 			cfg.Every = time.Second
 		})

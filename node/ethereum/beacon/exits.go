@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/outside"
 )
@@ -35,7 +35,7 @@ type Exits struct {
 }
 
 // NewExits returns an Exits without connecting to a beacon node. Errors wrap ErrConfig.
-func NewExits(cfg Config) (*Exits, error) {
+func NewExits(cfg beaconapi.Config) (*Exits, error) {
 	n, err := beaconapi.NewNodes(cfg)
 	if err != nil {
 		return nil, err

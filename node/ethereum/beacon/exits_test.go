@@ -6,13 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
 func newExits(t *testing.T, s *server) *Exits {
 	t.Helper()
-	e, err := NewExits(Config{URL: s.URL, Network: testNetwork, HTTP: s.Client()})
+	e, err := NewExits(beaconapi.Config{URL: s.URL, Network: testNetwork, HTTP: s.Client()})
 	require.NoError(t, err)
 	return e
 }

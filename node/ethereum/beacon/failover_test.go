@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -35,7 +35,7 @@ func TestNextBeaconNodeTakesOver(t *testing.T) {
 			bad.Stake(keys[1], "exited_unslashed")
 			good.Stake(keys[0], "exited_unslashed")
 			bad.Set(fault)
-			d, _ := newController(t, bad, func(cfg *Config) { cfg.Fallbacks = []string{good.URL} })
+			d, _ := newController(t, bad, func(cfg *beaconapi.Config) { cfg.Fallbacks = []string{good.URL} })
 			require.NoError(t, d.scanKeys(t.Context(), c))
 			require.Equal(t, fsm.RetiredExited, c.reason(keys[0]))
 			require.Empty(t, c.reason(keys[1]), "the faulty node was believed")
@@ -43,7 +43,7 @@ func TestNextBeaconNodeTakesOver(t *testing.T) {
 			require.NoError(t, d.scanKeys(t.Context(), c))
 			require.Empty(t, bad.Take(""), "the second node keeps serving")
 
-			e, err := NewExits(Config{
+			e, err := NewExits(beaconapi.Config{
 				URL:       bad.URL,
 				Fallbacks: []string{good.URL},
 				Network:   testNetwork,
@@ -69,7 +69,7 @@ func TestUnusableBeaconNodesAreReported(t *testing.T) {
 	serving := newServer(t)
 	standby := newServer(t)
 	standby.Close()
-	d, _ := newController(t, serving, func(cfg *Config) { cfg.Fallbacks = []string{standby.URL} })
+	d, _ := newController(t, serving, func(cfg *beaconapi.Config) { cfg.Fallbacks = []string{standby.URL} })
 	ctx, cancel := context.WithCancel(t.Context())
 	var watching sync.WaitGroup
 	watching.Go(func() { d.Watch(ctx) })
@@ -122,7 +122,7 @@ func TestBeaconNodeThatIsBehindIsNamedAndUsedLast(t *testing.T) {
 		s.Network.ChainID++
 	})
 	stuck.Stake(keys[0], "pending_queued")
-	d, _ := newController(t, stuck, func(cfg *Config) { cfg.Fallbacks = []string{healthy.URL, foreign.URL} })
+	d, _ := newController(t, stuck, func(cfg *beaconapi.Config) { cfg.Fallbacks = []string{healthy.URL, foreign.URL} })
 	ctx, cancel := context.WithCancel(t.Context())
 	var watching sync.WaitGroup
 	defer watching.Wait()

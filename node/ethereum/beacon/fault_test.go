@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -104,7 +105,7 @@ func TestFailedBatchDoesNotAffectOthers(t *testing.T) {
 		s.Stake(key, "exited_unslashed")
 	}
 	s.Set(refusing(http.StatusServiceUnavailable, sorted[11], sorted[22], sorted[45]))
-	d, _ := newController(t, s, func(cfg *Config) { cfg.Batch = 10 })
+	d, _ := newController(t, s, func(cfg *beaconapi.Config) { cfg.Batch = 10 })
 	require.ErrorContains(t, d.scanKeys(t.Context(), c), "503")
 	for i, key := range sorted {
 		require.Equal(t, i < 10 || (i >= 30 && i < 40), c.reason(key) == fsm.RetiredExited, "key %d", i)
@@ -121,7 +122,7 @@ func TestNextScanContinuesAfterFailedBatches(t *testing.T) {
 		s.Stake(key, "active_ongoing")
 	}
 	s.Set(refusing(http.StatusServiceUnavailable, sorted[10:40]...))
-	d, _ := newController(t, s, func(cfg *Config) { cfg.Batch = 10 })
+	d, _ := newController(t, s, func(cfg *beaconapi.Config) { cfg.Batch = 10 })
 	require.ErrorContains(t, d.scanKeys(t.Context(), c), "stopped after 3 consecutive failed batches")
 	require.Len(t, s.Take("/validators"), 4)
 	require.Empty(t, c.status(sorted[40]))

@@ -12,7 +12,8 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/keystate"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -37,7 +38,7 @@ type Genesis struct {
 }
 
 // NewGenesis does not connect to a beacon node. Errors wrap ErrConfig.
-func NewGenesis(cfg Config) (*Genesis, error) {
+func NewGenesis(cfg beaconapi.Config) (*Genesis, error) {
 	nodes, err := beaconapi.NewNodes(cfg)
 	if err != nil {
 		return nil, err
@@ -66,7 +67,7 @@ func (g *Genesis) Watch(ctx context.Context) {
 
 // Record is the leader's controller. It records the genesis time whenever the state lacks one, as
 // after an upgrade or a restore.
-func (g *Genesis) Record(ctx context.Context, s Session) error {
+func (g *Genesis) Record(ctx context.Context, s keystate.Session) error {
 	for sleep.For(ctx, recordInterval) == nil {
 		if recordedGenesis(s.View()) != 0 {
 			continue

@@ -12,7 +12,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/fsmtest"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/sleep"
@@ -40,7 +40,7 @@ func genesisOn(t *testing.T, own int64, times ...int64) (*Genesis, nodesByHost) 
 		nodes[host].GenesisTime = seconds
 		urls = append(urls, "http://"+host)
 	}
-	g, err := NewGenesis(Config{
+	g, err := NewGenesis(beaconapi.Config{
 		URL:         urls[0],
 		Fallbacks:   urls[1:],
 		Network:     ownNetwork,

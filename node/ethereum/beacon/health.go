@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 )
 
 // ErrNodesDisagree means that the beacon nodes do not show one chain.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 )
 
@@ -62,7 +62,7 @@ func TestAgreedChainNeedsSyncedNodesOnOneChain(t *testing.T) {
 				})
 				urls = append(urls, s.URL)
 			}
-			e, err := NewExits(Config{
+			e, err := NewExits(beaconapi.Config{
 				URL: urls[0], Fallbacks: urls[1:], Network: testNetwork, Timeout: 6 * time.Second,
 			})
 			require.NoError(t, err)

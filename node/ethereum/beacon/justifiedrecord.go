@@ -9,8 +9,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/confirm"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/keystate"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -24,7 +25,7 @@ type JustifiedRecorder struct {
 
 // NewJustifiedRecorder does not connect to a beacon node. Errors wrap ErrConfig.
 func NewJustifiedRecorder(
-	cfg Config, genesis time.Time, slot time.Duration, slotsPerEpoch uint64,
+	cfg beaconapi.Config, genesis time.Time, slot time.Duration, slotsPerEpoch uint64,
 ) (*JustifiedRecorder, error) {
 	nodes, err := beaconapi.NewNodes(cfg)
 	if err != nil {
@@ -36,7 +37,7 @@ func NewJustifiedRecorder(
 
 // Run is the leader's controller. It asks each beacon node once per slot, in a goroutine of its
 // own, so that a node that hangs does not delay the others.
-func (r *JustifiedRecorder) Run(ctx context.Context, s Session) error {
+func (r *JustifiedRecorder) Run(ctx context.Context, s keystate.Session) error {
 	defer r.nodes.Config.HTTP.CloseIdleConnections()
 	asking, ctx := errgroup.WithContext(ctx)
 	for _, c := range r.nodes.Clients {
@@ -47,7 +48,7 @@ func (r *JustifiedRecorder) Run(ctx context.Context, s Session) error {
 
 // watchNode asks at once, and then in the last third of each slot. By then the slot's block has
 // come or is too late, even if this node's clock is a third of a slot ahead.
-func (r *JustifiedRecorder) watchNode(ctx context.Context, s Session, c *beaconapi.Client) error {
+func (r *JustifiedRecorder) watchNode(ctx context.Context, s keystate.Session, c *beaconapi.Client) error {
 	votes := confirm.NewVoteReader(c, r.clock)
 	for {
 		if err := r.recordVoteSources(ctx, s, c, votes); err != nil {
@@ -71,7 +72,7 @@ func (r *JustifiedRecorder) untilLastThird(slot uint64) time.Duration {
 // recordVoteSources records the sources of the votes that a pod can get from this node now. It
 // ignores the beacon node's errors, because [Controller] reports failing nodes.
 func (r *JustifiedRecorder) recordVoteSources(
-	ctx context.Context, s Session, c *beaconapi.Client, votes *confirm.VoteReader,
+	ctx context.Context, s keystate.Session, c *beaconapi.Client, votes *confirm.VoteReader,
 ) error {
 	if isAccepted := s.View().Accepts(fsmpb.NewCommand(&fsmpb.ObserveJustified{})) == nil; !isAccepted {
 		return nil
@@ -102,7 +103,7 @@ func (r *JustifiedRecorder) recordVoteSources(
 // round, and if slow answers have delayed the round into the next slot.
 func (r *JustifiedRecorder) readVote(
 	ctx context.Context, c *beaconapi.Client, votes *confirm.VoteReader, head uint64,
-) (*Vote, error) {
+) (*confirm.Vote, error) {
 	schedule, err := c.Schedule(ctx)
 	if err != nil {
 		// The usual deadlines apply, because the record must not miss a source.
@@ -124,7 +125,7 @@ func (r *JustifiedRecorder) readVote(
 // answer to propose later, because a stale answer would undo an operator's confirmation that has
 // lowered the record.
 func (r *JustifiedRecorder) record(
-	ctx context.Context, s Session, c *beaconapi.Client, justified uint64,
+	ctx context.Context, s keystate.Session, c *beaconapi.Client, justified uint64,
 ) error {
 	observed := &fsmpb.ObserveJustified{Epoch: justified, PresentEpoch: r.clock.EpochAt(time.Now())}
 	cmd := fsmpb.NewCommand(observed)

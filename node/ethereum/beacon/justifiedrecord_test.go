@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm/fsmtest"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
@@ -44,7 +45,7 @@ func newRecording(t *testing.T) *recording {
 // lead runs the recorder for a number of slots.
 func (r *recording) lead(t *testing.T, state *fsmtest.State, slots int) {
 	t.Helper()
-	cfg := Config{
+	cfg := beaconapi.Config{
 		URL: "http://first", Fallbacks: []string{"http://second"}, Network: ownNetwork,
 		HTTP: &http.Client{Transport: nodesByHost{"first": r.first, "second": r.second}}, Timeout: time.Minute,
 	}

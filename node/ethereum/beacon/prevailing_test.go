@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
@@ -29,7 +31,7 @@ func justifyingWith(epoch uint64, faults beacontest.Faults) func(*beacontest.Nod
 	}
 }
 
-func configOf(t *testing.T, changes []func(*beacontest.Node)) (Config, nodesByHost) {
+func configOf(t *testing.T, changes []func(*beacontest.Node)) (beaconapi.Config, nodesByHost) {
 	t.Helper()
 	nodes := nodesByHost{}
 	var urls []string
@@ -39,25 +41,25 @@ func configOf(t *testing.T, changes []func(*beacontest.Node)) (Config, nodesByHo
 		change(nodes[host])
 		urls = append(urls, "http://"+host)
 	}
-	return Config{
+	return beaconapi.Config{
 		URL: urls[0], Fallbacks: urls[1:], Network: ownNetwork,
 		HTTP: &http.Client{Transport: nodes}, Timeout: 15 * time.Second,
 	}, nodes
 }
 
 // watchedFinality leads for the first slots of epoch 100.
-func watchedFinality(t *testing.T, cfg Config) Finality {
+func watchedFinality(t *testing.T, cfg beaconapi.Config) watcher.Finality {
 	t.Helper()
-	w, err := NewWatcher(cfg, time.Now().Add(-firstRecorded*recordedSlot), recordedSlot, 32)
+	w, err := watcher.New(cfg, time.Now().Add(-firstRecorded*recordedSlot), recordedSlot, 32)
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*recordedSlot)
 	defer cancel()
-	require.NoError(t, w.Run(ctx, upToDate().Session(), nil, Span{}))
+	require.NoError(t, w.Run(ctx, upToDate().Session(), nil, watcher.Span{}))
 	return w.Summary().Outlook.Finality
 }
 
 // secondOpinion returns the justified epoch by which an allocation warns.
-func secondOpinion(t *testing.T, cfg Config) uint64 {
+func secondOpinion(t *testing.T, cfg beaconapi.Config) uint64 {
 	t.Helper()
 	e, err := NewExits(cfg)
 	require.NoError(t, err)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -19,7 +20,7 @@ import (
 // Prysm 7.1.6 on a chain with the minimal preset and slots of 3 seconds, whose head is slot 88.
 type replay struct {
 	t       *testing.T
-	cfg     Config
+	cfg     beaconapi.Config
 	lock    sync.Mutex
 	answers map[string]func(request string) (status int, body string)
 }
@@ -60,7 +61,7 @@ func newReplay(t *testing.T) *replay {
 		ForkVersion:     [4]byte{0x10, 0, 0, 0x38},
 		DepositContract: contract,
 	}
-	r.cfg = Config{URL: front.URL, Network: network, HTTP: front.Client()}
+	r.cfg = beaconapi.Config{URL: front.URL, Network: network, HTTP: front.Client()}
 	return r
 }
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 )
 
 // QueueUse says what a lookup of validators does about the queue of partial withdrawals.

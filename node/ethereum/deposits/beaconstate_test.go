@@ -13,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/chaintest"
 	"github.com/keysteward/keysteward/node/ethereum/depositindex"
@@ -31,7 +32,7 @@ func (s *scene) useBeacon(validators, pending uint64) *chainBeacon {
 	s.t.Helper()
 	b := newBeacon(s.t, s.Chain, validators, pending)
 	var err error
-	s.cfg.Beacon, err = beacon.NewDeposits(beacon.Config{URL: b.URL, Network: s.cfg.Network})
+	s.cfg.Beacon, err = beacon.NewDeposits(beaconapi.Config{URL: b.URL, Network: s.cfg.Network})
 	require.NoError(s.t, err)
 	return b
 }
@@ -297,7 +298,7 @@ func TestImportedKeysWithPrunedHistory(t *testing.T) {
 func BenchmarkFirstDeposit(b *testing.B) {
 	c := chaintest.NewChain(b, chaintest.EarlierDeposits(mainnetValidators+mainnetPending))
 	node := newBeacon(b, c, mainnetValidators, mainnetPending)
-	source, err := beacon.NewDeposits(beacon.Config{URL: node.URL, Network: c.Network()})
+	source, err := beacon.NewDeposits(beaconapi.Config{URL: node.URL, Network: c.Network()})
 	require.NoError(b, err)
 	c.Front.Prune(node.Finalize())
 	for number := 1; b.Loop(); number++ {
@@ -362,7 +363,7 @@ func TestQueueAndValidatorsComeFromOneBeaconNode(t *testing.T) {
 		node.After = func(q beacontest.Request) { node.Down = strings.HasSuffix(q.Path, "/pending_deposits") }
 	})
 	var err error
-	s.cfg.Beacon, err = beacon.NewDeposits(beacon.Config{
+	s.cfg.Beacon, err = beacon.NewDeposits(beaconapi.Config{
 		URL:       first.URL,
 		Fallbacks: []string{second.URL},
 		Network:   s.cfg.Network,

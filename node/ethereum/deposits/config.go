@@ -16,6 +16,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/depositindex"
 	"github.com/keysteward/keysteward/node/ethereum/funding"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -76,7 +77,7 @@ type Config struct {
 	ForkAfterGloas func(context.Context) (string, error)
 	// CheckForks reports which of the chain's forks this program does not know. It may be nil, and
 	// must not block.
-	CheckForks func() beacon.ForkCheck
+	CheckForks func() watcher.ForkCheck
 	// AmountGwei is the stake per key in gwei; validator.CheckAmount must accept it.
 	AmountGwei uint64
 	// InFlight is the maximum number of deposits that are signed and not yet included, 1 to

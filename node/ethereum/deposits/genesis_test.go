@@ -14,6 +14,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/chaintest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -39,7 +40,7 @@ func newYoungNetwork(s *scene) *youngNetwork {
 			return strings.ReplaceAll(body, `"activation_epoch":"2"`, `"activation_epoch":"0"`)
 		}
 	})
-	head, err := beacon.NewDeposits(beacon.Config{URL: y.node.URL, Network: s.cfg.Network})
+	head, err := beacon.NewDeposits(beaconapi.Config{URL: y.node.URL, Network: s.cfg.Network})
 	require.NoError(s.t, err)
 	s.cfg.HeadValidators = head.HeadValidators
 	began := time.Now()

@@ -5,16 +5,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/chaintest"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
 func TestUnknownForkStopsDepositsOnceUntilTheyAreResumed(t *testing.T) {
 	t.Parallel()
-	var forks beacon.ForkCheck
+	var forks watcher.ForkCheck
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) {
-		cfg.CheckForks = func() beacon.ForkCheck { return forks }
+		cfg.CheckForks = func() watcher.ForkCheck { return forks }
 	})
 	s.RaiseFeatureLevel()
 	d := s.controller()
@@ -32,7 +32,7 @@ func TestUnknownForkStopsDepositsOnceUntilTheyAreResumed(t *testing.T) {
 	s.Ask("a", 1)
 	requireUnpaid(waiting.BeaconUnreachable)
 
-	forks = beacon.ForkCheck{Asked: true, Answered: true, Unknown: []string{"Heze"}}
+	forks = watcher.ForkCheck{Asked: true, Answered: true, Unknown: []string{"Heze"}}
 	requireUnpaid(waiting.Stopped)
 	require.Contains(t, s.Detail(), "unknown fork, Heze")
 	forks.Unknown = nil // The next leader's beacon node may know less.
@@ -55,8 +55,8 @@ func TestUnknownForkStopsDepositsOnceUntilTheyAreResumed(t *testing.T) {
 func TestUnknownForkHoldsDepositsBelowItsLevel(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) {
-		cfg.CheckForks = func() beacon.ForkCheck {
-			return beacon.ForkCheck{Asked: true, Answered: true, Unknown: []string{"Heze"}}
+		cfg.CheckForks = func() watcher.ForkCheck {
+			return watcher.ForkCheck{Asked: true, Answered: true, Unknown: []string{"Heze"}}
 		}
 	})
 	s.Ask("a", 1)

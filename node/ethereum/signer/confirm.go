@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 )
 
@@ -30,15 +30,15 @@ func (s *Signer) confirm(ctx context.Context, by Requester, a *message.Attestati
 	if s.confirmer == nil || a == nil {
 		return nil
 	}
-	vote := beacon.Vote{
+	vote := confirm.Vote{
 		Slot:   a.Slot,
-		Source: beacon.Checkpoint{Epoch: a.Source, Root: a.SourceRoot},
-		Target: beacon.Checkpoint{Epoch: a.Target, Root: a.TargetRoot},
+		Source: confirm.Checkpoint{Epoch: a.Source, Root: a.SourceRoot},
+		Target: confirm.Checkpoint{Epoch: a.Target, Root: a.TargetRoot},
 	}
 	ctx, cancel := s.limitWait(ctx, by)
 	defer cancel()
 	err := s.confirmer.Confirm(ctx, vote, now)
-	if errors.Is(err, beacon.ErrUnconfirmed) {
+	if errors.Is(err, confirm.ErrUnconfirmed) {
 		return fmt.Errorf("%w: %w", ErrRefused, unconfirmedError{err})
 	}
 	if err != nil {
@@ -52,11 +52,11 @@ func (s *Signer) confirm(ctx context.Context, by Requester, a *message.Attestati
 func (s *Signer) limitWait(ctx context.Context, by Requester) (context.Context, context.CancelFunc) {
 	deadline, _ := ctx.Deadline()
 	switch {
-	case by.RepeatsUntil.IsZero(), s.confirmer.Mode == beacon.Warn:
+	case by.RepeatsUntil.IsZero(), s.confirmer.Mode == confirm.Warn:
 		// Only the request's deadline limits the wait. In the mode Warn, a vote is signed when its
 		// wait ends.
 	case time.Until(by.RepeatsUntil) > holdTime+2*decisionTime:
-		return context.WithTimeoutCause(ctx, holdTime, beacon.ErrAskAgain)
+		return context.WithTimeoutCause(ctx, holdTime, confirm.ErrAskAgain)
 	case by.RepeatsUntil.Before(deadline):
 		deadline = by.RepeatsUntil
 	}

@@ -6,7 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/test/rafttest"
@@ -24,8 +25,8 @@ func TestUnconfirmedVoteNeverReachesTheLog(t *testing.T) {
 	})
 	c := newCluster(t, func(cfg *Config) {
 		var err error
-		cfg.Confirmer, err = beacon.NewConfirmer(beacon.Config{URL: node.URL, Network: node.Network},
-			beacon.Confirmation{Needed: 1, Mode: beacon.Strict}, cfg.Chain.GenesisTime, time.Hour, 32)
+		cfg.Confirmer, err = confirm.NewConfirmer(beaconapi.Config{URL: node.URL, Network: node.Network},
+			confirm.Confirmation{Needed: 1, Mode: confirm.Strict}, cfg.Chain.GenesisTime, time.Hour, 32)
 		require.NoError(t, err)
 	})
 	by := requester("pod", "1")

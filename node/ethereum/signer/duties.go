@@ -12,7 +12,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 )
@@ -132,7 +132,7 @@ func (d *dutyStats) recordFailure(now time.Time, f Failure) (sum Refusals, log b
 	r.Last = now
 	r.Duty = r.Duty || isDuty(f.Type)
 	r.Count++
-	if errors.Is(f.Err, beacon.ErrUnopposed) || errors.Is(f.Err, beacon.ErrUndecided) {
+	if errors.Is(f.Err, confirm.ErrUnopposed) || errors.Is(f.Err, confirm.ErrUndecided) {
 		r.Unverified++
 	}
 	if f.Reason == string(WrongRecipient) {
@@ -211,7 +211,7 @@ func (s *Signer) Duties() ([]DutyHour, []Refusals) { return s.duties.recent(time
 func (s *Signer) Failed(f Failure) {
 	// This is no failure: a proxy that has asked several nodes to sign an attestation cancels the
 	// other requests once one node has answered.
-	if errors.Is(f.Err, beacon.ErrUndecided) && errors.Is(f.Err, context.Canceled) {
+	if errors.Is(f.Err, confirm.ErrUndecided) && errors.Is(f.Err, context.Canceled) {
 		return
 	}
 	s.proposals.recordFailure(time.Now(), s.chain.slot(s.clock.Now()), f)

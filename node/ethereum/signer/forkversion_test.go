@@ -7,7 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -28,7 +29,7 @@ func newForkedCluster(t *testing.T) cluster {
 	})
 	c := newCluster(t, func(cfg *Config) {
 		var err error
-		cfg.ForkVersions, err = beacon.NewForkVersions(beacon.Config{URL: node.URL, Network: node.Network},
+		cfg.ForkVersions, err = confirm.NewForkVersions(beaconapi.Config{URL: node.URL, Network: node.Network},
 			cfg.Chain.GenesisTime, time.Hour, 32)
 		require.NoError(t, err)
 	})

@@ -6,7 +6,8 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/format"
 )
 
@@ -25,13 +26,13 @@ func isOfPool(view *fsm.View, p *fsmpb.Pod, pool uint32) bool {
 // refuseQuarantined returns the refusal for a key that waits in the pod's own pool. A validator
 // client that was moved with its list of keys asks for such keys, which is no fault.
 func (s *Signer) refuseQuarantined(view *fsm.View, k *fsmpb.Key) error {
-	clock := beacon.Clock{
+	clock := beaconapi.Clock{
 		Genesis:  s.chain.GenesisTime,
 		Slot:     time.Duration(s.chain.SecondsPerSlot) * time.Second,
 		PerEpoch: uint64(s.chain.SlotsPerEpoch), //nolint:gosec // positive
 	}
 	var until string
-	switch end := beacon.QuarantineEnd(view, k, clock, s.clock.Now()); {
+	switch end := watcher.QuarantineEnd(view, k, clock, s.clock.Now()); {
 	case !end.IsZero():
 		until = "about " + format.Time(end)
 	case k.GetProof() == nil:

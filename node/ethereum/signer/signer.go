@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -34,9 +34,9 @@ type Config struct {
 	Chain Chain
 	// Confirmer checks an attestation's source and target with beacon nodes before it is signed. If
 	// it is nil, that check is skipped.
-	Confirmer *beacon.Confirmer
+	Confirmer *confirm.Confirmer
 	// ForkVersions says which fork versions are superseded. If it is nil, every version is signed.
-	ForkVersions *beacon.ForkVersions
+	ForkVersions *confirm.ForkVersions
 	// Exits applies while this node is the leader.
 	Exits ExitConfig
 	// Timeout limits the total wait for a decision, including leader changes. 0 means 2.5 seconds.
@@ -57,8 +57,8 @@ type Signer struct {
 	leader  *leaderClient
 	clock   *wallclock.Clock
 	// confirmer and forkVersions may be nil.
-	confirmer    *beacon.Confirmer
-	forkVersions *beacon.ForkVersions
+	confirmer    *confirm.Confirmer
+	forkVersions *confirm.ForkVersions
 	// This node's state may be stale or incomplete, so it asks the leader before it refuses a
 	// signing request. These fields batch those queries. updates catches up with the leader's
 	// state. shareChecks asks whether a pod may use a key. blockChecks asks whether a pod that is
@@ -167,7 +167,7 @@ type Requester struct {
 	Pod *fsmpb.Pod
 	// Credential identifies the token or certificate, for the limits that apply to each credential.
 	Credential string
-	// RepeatsUntil is set for a caller that repeats its request after [beacon.ErrAskAgain]. It is
+	// RepeatsUntil is set for a caller that repeats its request after [confirm.ErrAskAgain]. It is
 	// the time at which that caller gives up. For other callers it is zero.
 	RepeatsUntil time.Time
 	// InBatch is true if the request is part of a batch, so that the answers to the other requests
@@ -182,7 +182,7 @@ func (s *Signer) Sign(
 ) (validator.Signature, error) {
 	began := time.Now()
 	signature, err := s.sign(ctx, by, pubkey, m)
-	if errors.Is(err, beacon.ErrAskAgain) {
+	if errors.Is(err, confirm.ErrAskAgain) {
 		return signature, err
 	}
 	s.metrics.duration.WithLabelValues(string(m.Type)).Observe(time.Since(began).Seconds())

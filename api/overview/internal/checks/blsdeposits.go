@@ -3,9 +3,9 @@ package checks
 import (
 	"slices"
 
-	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
@@ -23,7 +23,7 @@ var blsCredentials = Check{Kinds: []*Kind{BLSDeposits}, Find: blsDepositItems}
 // burn such deposits. A custom network may never get that fork, so on a custom network the item
 // appears only if there is evidence of a coming fork.
 func blsDepositItems(f *facts.Facts) []Item {
-	isUnknown := func(fork beacon.Fork) bool { return fork.Name != "" && !fork.IsKnown() }
+	isUnknown := func(fork watcher.Fork) bool { return fork.Name != "" && !fork.IsKnown() }
 	held := waiting.Code(f.View.DepositStatus().GetCode()) == waiting.BLSCredentials
 	forkExpected := held || isUnknown(f.Outlook.Fork) || slices.ContainsFunc(f.Outlook.Scheduled, isUnknown)
 	atRisk := forkExpected || slices.Contains(validator.NetworkNames(), f.Network)

@@ -6,11 +6,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/overview/internal/facts"
-	"github.com/keysteward/keysteward/api/overview/internal/facts/factstest"
+	"github.com/keysteward/keysteward/api/overview/facts"
+	"github.com/keysteward/keysteward/api/overview/facts/factstest"
 	"github.com/keysteward/keysteward/api/overview/internal/scope"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 )
 
@@ -33,7 +33,7 @@ func TestForkItemNamesOnlyTheCallersOwnPods(t *testing.T) {
 		{Namespace: "ns", Pod: "mine", Pool: "lido", LacksBuilderConfig: true},
 		{Namespace: "ns", Pod: "theirs", Pool: "acme", LacksBuilderConfig: true, NeedsBuilders: true},
 	}})
-	f.Gloas = beacon.Fork{Name: "Gloas", Epoch: 110, At: f.At.Add(10 * f.Epoch)}
+	f.Gloas = watcher.Fork{Name: "Gloas", Epoch: 110, At: f.At.Add(10 * f.Epoch)}
 	it := onlyItemOf(t, &gloasReadiness, f)
 	text := it.ToWire(c.ViewerOfPool(t, "lido")).Text
 	require.Contains(t, text, "ns/mine")

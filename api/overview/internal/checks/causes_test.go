@@ -11,13 +11,14 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/internal/assumed"
-	"github.com/keysteward/keysteward/api/overview/internal/facts"
-	"github.com/keysteward/keysteward/api/overview/internal/facts/factstest"
+	"github.com/keysteward/keysteward/api/overview/facts"
+	"github.com/keysteward/keysteward/api/overview/facts/factstest"
 	"github.com/keysteward/keysteward/api/overview/internal/scope"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 )
@@ -273,7 +274,7 @@ var causeCases = map[string]causeCase{
 	},
 	"standstill": {
 		arrange: func(s *scene) {
-			s.Standstill = &beacon.Standstill{Overdue: true}
+			s.Standstill = &watcher.Standstill{Overdue: true}
 			s.own = standstillItems(s.Facts)
 		},
 		says: "may have no blocks",

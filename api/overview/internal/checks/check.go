@@ -17,7 +17,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 )
 

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/signerreason"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
 	"github.com/keysteward/keysteward/node/format"
 )
 
@@ -48,12 +48,12 @@ var voteConfirmation = Check{
 // before signing it. Attestations that this check refused are reported by
 // [refusalItems] instead.
 func confirmationItems(f *facts.Facts) (items []Item) {
-	differing := make(map[string]beacon.View)
+	differing := make(map[string]confirm.View)
 	bySettings := make(map[string][]string)
 	for member, r := range f.Signers() {
 		items = append(items, unconfirmedVoteItems(member, r)...)
 		for _, v := range r.Views {
-			if v.State == beacon.ViewDiffers {
+			if v.State == confirm.ViewDiffers {
 				differing[v.Host] = v
 			}
 		}
@@ -94,7 +94,7 @@ func confirmationItems(f *facts.Facts) (items []Item) {
 	return items
 }
 
-func unconfirmedVoteItems(member string, r beacon.ConfirmReport) (items []Item) {
+func unconfirmedVoteItems(member string, r confirm.Report) (items []Item) {
 	if d := r.Unconfirmed; d.Count > 0 {
 		items = append(items, Item{
 			Kind:   AttestationUnconfirmed,

@@ -5,15 +5,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/api/overview/internal/facts"
-	"github.com/keysteward/keysteward/api/overview/internal/facts/factstest"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/api/overview/facts"
+	"github.com/keysteward/keysteward/api/overview/facts/factstest"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
 )
 
 func TestConfirmationSettingsThatDifferAreNamed(t *testing.T) {
 	t.Parallel()
 	c := factstest.New()
-	settings := beacon.ConfirmReport{Needed: 1, Mode: beacon.Strict, Views: make([]beacon.View, 1)}
+	settings := confirm.Report{Needed: 1, Mode: confirm.Strict, Views: make([]confirm.View, 1)}
 	confirms := facts.Report{Signer: true, Confirmation: settings}
 	require.Empty(t, itemsOf(t, &voteConfirmation, c.Facts(confirms, confirms)))
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/api/overview/internal/facts/factstest"
+	"github.com/keysteward/keysteward/api/overview/facts/factstest"
 )
 
 func TestKeysThatAnOlderLeaderLeavesUnpausedAreReported(t *testing.T) {

@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/scope"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 )
 
 var ForkUnprepared = &Kind{
@@ -80,7 +80,7 @@ func gloasItems(f *facts.Facts) []Item {
 	return []Item{it}
 }
 
-func forkTexts(fork beacon.Fork, causes []forkCause) (text, action string) {
+func forkTexts(fork watcher.Fork, causes []forkCause) (text, action string) {
 	texts := []string{fmt.Sprintf("The fork applies from epoch %d, on %s.", fork.Epoch, fork.At.Format(ForkTimeLayout))}
 	var remedies []string
 	for _, c := range causes {

@@ -6,16 +6,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/api/overview/internal/facts/factstest"
+	"github.com/keysteward/keysteward/api/overview/facts/factstest"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 )
 
 // keystoreWarning returns the item about keystores, on a chain that has justified only epoch 6.
 func keystoreWarning(t *testing.T, c *factstest.Cluster) *Item {
 	t.Helper()
 	f := c.Facts()
-	f.Outlook.Finality = beacon.Finality{Head: 30, Justified: 6}
+	f.Outlook.Finality = watcher.Finality{Head: 30, Justified: 6}
 	return onlyItemOf(t, &keystoreSources, f)
 }
 

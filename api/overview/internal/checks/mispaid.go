@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/scope"
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/shell"
 )
 
@@ -42,7 +42,7 @@ func mispaidItems(f *facts.Facts) (items []Item) {
 	return items
 }
 
-func mispaidItem(b beacon.Proposal) Item {
+func mispaidItem(b watcher.Proposal) Item {
 	if b.PaidBy == "" {
 		it := holderItem(BlockPaidElsewhere, b.Holder, b.At, "pays fees to another address")
 		it.Text = fmt.Sprintf("Its block of slot %d paid %s instead of %s, the fee recipient of pool %s.",

@@ -5,16 +5,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/api/overview/internal/facts/factstest"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/api/overview/facts/factstest"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 )
 
 func TestBurnedFeesOfAPoolWithoutARecipientRaiseTheItem(t *testing.T) {
 	t.Parallel()
 	for _, builder := range []string{"", "0xB0"} {
 		f := factstest.New().Facts()
-		f.Chain = &beacon.Summary{Mispaid: []beacon.Proposal{
-			{Holder: beacon.Holder{Pool: "default"}, Slot: 7, At: f.At, PaidTo: "0x00", PaidBy: builder},
+		f.Chain = &watcher.Summary{Mispaid: []watcher.Proposal{
+			{Holder: watcher.Holder{Pool: "default"}, Slot: 7, At: f.At, PaidTo: "0x00", PaidBy: builder},
 		}}
 		require.Contains(t, onlyItemOf(t, &mispaidBlocks, f).Text, "paid the zero address")
 	}

@@ -3,14 +3,14 @@ package checks
 import (
 	"time"
 
-	"github.com/keysteward/keysteward/api/overview/internal/facts"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/api/overview/facts"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/format"
 )
 
 // recoveryEpochs is how long the effects of an outage can show: a validator client needs
 // SettlingEpochs to sign with all its keys again, and the chain is read an epoch later.
-const recoveryEpochs = beacon.SettlingEpochs + 1
+const recoveryEpochs = watcher.SettlingEpochs + 1
 
 // maxOutageGap is the longest time between two observations that still count as the same outage.
 const maxOutageGap = 3 * facts.ReportInterval

@@ -3,10 +3,10 @@ package checks
 import (
 	"fmt"
 
-	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/scope"
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 )
 
 var (
@@ -43,7 +43,7 @@ var chainOutlook = Check{Kinds: []*Kind{ForkUnknown, SlotLength, ChainNotFinaliz
 // what the leader last read from its beacon nodes about forks, finality and queued deposits.
 func outlookItems(f *facts.Facts) (items []Item) {
 	o := f.Outlook
-	for _, fork := range o.UnknownForks(f.At.Add(beacon.ForkNotice)) {
+	for _, fork := range o.UnknownForks(f.At.Add(watcher.ForkNotice)) {
 		items = append(items, Item{
 			Kind:   ForkUnknown,
 			Object: fork.Name,

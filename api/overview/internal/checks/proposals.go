@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/scope"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -100,11 +100,11 @@ var failedProposals = Check{Kinds: []*Kind{BlockMissed, PayloadLost, ProposalsFa
 // proposalItems returns an item for each cause of recently failed proposals, and for each pool
 // whose proposals fail repeatedly.
 func proposalItems(f *facts.Facts) (items []Item) {
-	chain := cmp.Or(f.Chain, &beacon.Summary{})
+	chain := cmp.Or(f.Chain, &watcher.Summary{})
 	inHour := make(map[string]int)
 	var losses []lossCause
-	failed := make(map[lossCause][]beacon.Proposal)
-	add := func(list []beacon.Proposal, lacks facts.ProposalFailure) {
+	failed := make(map[lossCause][]watcher.Proposal)
+	add := func(list []watcher.Proposal, lacks facts.ProposalFailure) {
 		for _, p := range slices.Backward(list) {
 			if f.At.Sub(p.At) > blockRetention {
 				continue
@@ -135,12 +135,12 @@ func proposalItems(f *facts.Facts) (items []Item) {
 // hasRecoveredFrom reports whether enough good blocks have followed a failed proposal. After the
 // pool's next failure, the earlier failure counts again. Otherwise a pool could lose every sixth
 // block without an alarm.
-func hasRecoveredFrom(chain *beacon.Summary, p beacon.Proposal) bool {
+func hasRecoveredFrom(chain *watcher.Summary, p watcher.Proposal) bool {
 	_, failing := chain.Streaks[p.Pool]
 	return !failing && p.At.Before(chain.Ended)
 }
 
-func failingPoolItems(f *facts.Facts, inHour map[string]int, streaks map[string]beacon.Streak) (items []Item) {
+func failingPoolItems(f *facts.Facts, inHour map[string]int, streaks map[string]watcher.Streak) (items []Item) {
 	failing := make(map[string]string)
 	for pool, n := range inHour {
 		if n >= failuresInHour {
@@ -167,17 +167,17 @@ func failingPoolItems(f *facts.Facts, inHour map[string]int, streaks map[string]
 
 // withRefusedPayloads adds the payloads that were refused for their fee recipient. Such a loss is
 // certain before the chain is read, because the signed block commits to that payload.
-func withRefusedPayloads(f *facts.Facts, lost []beacon.Proposal) []beacon.Proposal {
+func withRefusedPayloads(f *facts.Facts, lost []watcher.Proposal) []watcher.Proposal {
 	lost = slices.Clone(lost)
 	for _, m := range f.Cluster.Members {
 		for _, r := range f.Reports[m.ID].Proposals.Requests {
-			listed := slices.ContainsFunc(lost, func(p beacon.Proposal) bool { return p.Slot == r.Slot })
+			listed := slices.ContainsFunc(lost, func(p watcher.Proposal) bool { return p.Slot == r.Slot })
 			if listed || !r.Payload || r.Refusal != string(signer.WrongRecipient) {
 				continue
 			}
 			key, _ := validator.ParsePublicKey(r.Key)
-			lost = append(lost, beacon.Proposal{
-				Holder: beacon.HolderOf(f.View, f.View.Key(key[:])),
+			lost = append(lost, watcher.Proposal{
+				Holder: watcher.HolderOf(f.View, f.View.Key(key[:])),
 				Slot:   r.Slot,
 				At:     r.At,
 				Pubkey: r.Key,
@@ -189,11 +189,11 @@ func withRefusedPayloads(f *facts.Facts, lost []beacon.Proposal) []beacon.Propos
 
 // proposalItem sums up the failed proposals of one cause, which come newest first. It names the pod
 // if all of them belong to the same pod.
-func proposalItem(f *facts.Facts, c lossCause, failed []beacon.Proposal) Item {
+func proposalItem(f *facts.Facts, c lossCause, failed []watcher.Proposal) Item {
 	last := failed[0]
 	holder := last.Holder
-	if slices.ContainsFunc(failed, func(p beacon.Proposal) bool { return p.Holder != last.Holder }) {
-		holder = beacon.Holder{Pool: c.pool}
+	if slices.ContainsFunc(failed, func(p watcher.Proposal) bool { return p.Holder != last.Holder }) {
+		holder = watcher.Holder{Pool: c.pool}
 	}
 	which := func(noun string) string {
 		if len(failed) == 1 {
@@ -230,7 +230,7 @@ func proposalItem(f *facts.Facts, c lossCause, failed []beacon.Proposal) Item {
 
 // isInLostBlockItem reports whether a missed block of the last hour is already covered by a pod's
 // [lostBlockItem].
-func isInLostBlockItem(f *facts.Facts, missed beacon.Proposal) bool {
+func isInLostBlockItem(f *facts.Facts, missed watcher.Proposal) bool {
 	return slices.ContainsFunc(f.SignaturesOf(missed.Slot), func(b shares.SignedBlock) bool {
 		m := f.View.PoolPod(&fsmpb.Pod{Namespace: b.Namespace, Name: b.Pod, Uid: b.UID})
 		r := f.ResultsOf(f.View, f.View.PoolName(m.GetPool()), m)

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/seal"

@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/scope"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/signerreason"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
@@ -202,7 +203,7 @@ func refusalsEnded(f *facts.Facts, r wire.SigningRefusals) bool {
 func followsRecipientChange(f *facts.Facts, r wire.SigningRefusals) bool {
 	pool, _ := shares.PoolOfPod(f.View, &fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod, Uid: r.PodUID})
 	changed := f.RecipientChanged[pool]
-	return !r.First.Before(changed) && r.Last.Sub(changed) < beacon.SettlingEpochs*f.Epoch
+	return !r.First.Before(changed) && r.Last.Sub(changed) < watcher.SettlingEpochs*f.Epoch
 }
 
 // wentToAnotherMember reports whether only members without beacon nodes have refused a pod's votes,
@@ -215,7 +216,7 @@ func wentToAnotherMember(f *facts.Facts, r wire.SigningRefusals) bool {
 	for _, report := range f.Signers() {
 		agreeing := 0
 		for _, v := range report.Views {
-			if v.State == beacon.ViewAgrees {
+			if v.State == confirm.ViewAgrees {
 				agreeing++
 			}
 		}
@@ -240,7 +241,7 @@ func adviceOnSyncing(f *facts.Facts) string {
 					"client, and wait until they have caught up. If its logs show that it rejected no block, " +
 					"you can instead replace it in --beacon-api, and restart the members one by one."
 			}
-			if v.State == beacon.ViewSyncing {
+			if v.State == confirm.ViewSyncing {
 				return " Beacon node " + v.Host + " counts as a vote against signing while it or its execution " +
 					"client is syncing, because a syncing node cannot be distinguished from a node that " +
 					"rejects an invalid chain. Wait until it has caught up. If its logs show that it rejects " +

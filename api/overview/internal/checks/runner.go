@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/overview/facts"
 )
 
 // Runner runs the checks, and remembers how long each problem has lasted. The zero value is ready.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/api/internal/signinhealth"
-	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/format"
 )

@@ -6,10 +6,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/api/overview/internal/facts"
-	"github.com/keysteward/keysteward/api/overview/internal/facts/factstest"
+	"github.com/keysteward/keysteward/api/overview/facts"
+	"github.com/keysteward/keysteward/api/overview/facts/factstest"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 )
 
 // waitForTheChain gives the pod team/waits two keys, of which one waits for the chain.
@@ -29,7 +29,7 @@ func waitForTheChain(c *factstest.Cluster) *facts.Facts {
 	}))
 	c.ImportKey()
 	f := c.Facts()
-	f.Scan = facts.ScanState(f.View, nil, beacon.Finality{At: f.At, Present: 100, Head: 100, Justified: 90}, f.At)
+	f.Scan = facts.ScanState(f.View, nil, watcher.Finality{At: f.At, Present: 100, Head: 100, Justified: 90}, f.At)
 	return f
 }
 

@@ -6,12 +6,12 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
-	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 )
 
-func forkOf(f beacon.Fork) wire.Fork {
+func forkOf(f watcher.Fork) wire.Fork {
 	return wire.Fork{Name: f.Name, Epoch: httpserver.Int(f.Epoch), At: f.At, Known: f.IsKnown()}
 }
 

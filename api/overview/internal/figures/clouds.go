@@ -2,7 +2,7 @@ package figures
 
 import (
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 )
 

@@ -8,13 +8,13 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
-	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/scope"
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 )
 
-func seesHolder(c *access.Caller, h beacon.Holder) bool {
+func seesHolder(c *access.Caller, h watcher.Holder) bool {
 	s := scope.Holder(h)
 	return s.IsVisibleTo(c)
 }
@@ -25,7 +25,7 @@ func chainDuties(f *facts.Facts, c *access.Caller) (d wire.ChainDuties) {
 	}
 	d.Epoch = httpserver.Int(f.Chain.Epoch)
 	d.Ended = f.Chain.Ended
-	groups := func(all []beacon.Group) (list []wire.DutyGroup) {
+	groups := func(all []watcher.Group) (list []wire.DutyGroup) {
 		for _, g := range all {
 			if seesHolder(c, g.Holder) {
 				list = append(list, wire.DutyGroup{
@@ -42,7 +42,7 @@ func chainDuties(f *facts.Facts, c *access.Caller) (d wire.ChainDuties) {
 		return list
 	}
 	proposals := func(
-		all []beacon.Proposal, after time.Time, convert func(beacon.Proposal) wire.Proposal,
+		all []watcher.Proposal, after time.Time, convert func(watcher.Proposal) wire.Proposal,
 	) (list []wire.Proposal) {
 		for _, p := range all {
 			if seesHolder(c, p.Holder) && p.At.After(after) {
@@ -55,10 +55,10 @@ func chainDuties(f *facts.Facts, c *access.Caller) (d wire.ChainDuties) {
 	d.Pools = groups(f.Chain.Pools)
 	d.Pods = groups(f.Chain.Pods)
 	d.Upcoming = proposals(f.Chain.Upcoming, f.At, facts.ProposalOf)
-	d.MissedProposals = proposals(f.Chain.Missed, first, func(p beacon.Proposal) wire.Proposal {
+	d.MissedProposals = proposals(f.Chain.Missed, first, func(p watcher.Proposal) wire.Proposal {
 		return f.ExplainProposal(p, facts.NoBlock)
 	})
-	d.LostPayloads = proposals(f.Chain.WithoutPayload, first, func(p beacon.Proposal) wire.Proposal {
+	d.LostPayloads = proposals(f.Chain.WithoutPayload, first, func(p watcher.Proposal) wire.Proposal {
 		return f.ExplainProposal(p, facts.NoPayload)
 	})
 	d.PaidElsewhere = proposals(f.MispaidBlocks(), first, facts.ProposalOf)
@@ -98,7 +98,7 @@ func addDay(f *facts.Facts, d *wire.ChainDuties, first time.Time) {
 	for i := range facts.HoursOfDay {
 		d.Hours = append(d.Hours, wire.ChainHour{Start: first.Add(time.Duration(i) * time.Hour)})
 	}
-	var day beacon.Counts
+	var day watcher.Counts
 	read := 0
 	// exact becomes false if an hour does not say which epochs it includes, as in reports from
 	// version 0.3.0. The unread epochs cannot be counted then.

@@ -4,11 +4,11 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/internal/depositwait"
-	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
@@ -155,7 +155,7 @@ func quarantineFigures(f *facts.Facts, c *access.Caller) (q wire.QuarantineFigur
 		}
 		q.Keys += len(keys)
 		for _, k := range keys {
-			switch end := beacon.QuarantineEnd(f.View, k, f.Clock(), f.At); {
+			switch end := watcher.QuarantineEnd(f.View, k, f.Clock(), f.At); {
 			case k.GetProof() == nil, fsm.IsContradicted(k):
 				q.Unconfirmed++
 			case end.IsZero():

@@ -6,10 +6,10 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
-	"github.com/keysteward/keysteward/api/overview/internal/facts"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/epochs"
 )
 
@@ -117,7 +117,7 @@ func (b *Builder) CellsOfKey(c *access.Caller, k *fsmpb.Key) []wire.EpochCell {
 	}
 	cells := b.signedCells(b.sources.Epochs.Key(b.View, k, b.first, b.now))
 	onChain := b.sources.KeyOnChain(k)
-	holder := epochs.Holder(beacon.HolderOf(b.View, k))
+	holder := epochs.Holder(watcher.HolderOf(b.View, k))
 	heldSince := time.UnixMilli(a.GetSinceWallMs())
 	for i := range cells {
 		epoch := b.first + int64(i)
@@ -168,7 +168,7 @@ func override(r facts.ChainResult, cell *wire.EpochCell) {
 	}
 }
 
-func resultOfKey(d beacon.RecentDuties, epoch int64) facts.ChainResult {
+func resultOfKey(d watcher.RecentDuties, epoch int64) facts.ChainResult {
 	ago := httpserver.Int(d.Epoch) - epoch
 	if ago < 0 {
 		return facts.ChainResult{}

@@ -7,10 +7,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/overview/internal/facts"
-	"github.com/keysteward/keysteward/api/overview/internal/facts/factstest"
+	"github.com/keysteward/keysteward/api/overview/facts"
+	"github.com/keysteward/keysteward/api/overview/facts/factstest"
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/epochs"
 )
 
@@ -19,7 +19,7 @@ import (
 func doneEpochs(cluster *factstest.Cluster, c *access.Caller, pubkey []byte, epoch92 time.Time) (done int) {
 	view := cluster.View()
 	key := view.Key(pubkey)
-	results := map[epochs.Holder]facts.ChainResult{epochs.Holder(beacon.HolderOf(view, key)): {Attested: 1}}
+	results := map[epochs.Holder]facts.ChainResult{epochs.Holder(watcher.HolderOf(view, key)): {Attested: 1}}
 	b := &Builder{
 		KeyJudge: &facts.KeyJudge{View: view}, sources: &facts.Sources{}, first: 90, present: 94,
 		clock: epochs.Clock{Genesis: epoch92.Add(-92 * factstest.Epoch), Epoch: factstest.Epoch},
@@ -58,7 +58,7 @@ func TestCellsOfAKey(t *testing.T) {
 
 func TestResultsOfAKeyCover64Epochs(t *testing.T) {
 	t.Parallel()
-	d := beacon.RecentDuties{Epoch: 70, Attested: 1, Missed: 1 << 63, MissedBlocks: 1}
+	d := watcher.RecentDuties{Epoch: 70, Attested: 1, Missed: 1 << 63, MissedBlocks: 1}
 	require.Equal(t, facts.ChainResult{Attested: 1, LostBlocks: 1}, resultOfKey(d, 70))
 	require.Equal(t, facts.ChainResult{Missed: 1}, resultOfKey(d, 7))
 	require.Zero(t, resultOfKey(d, 6))

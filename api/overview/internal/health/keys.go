@@ -5,13 +5,13 @@ import (
 	"strings"
 
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/checks"
-	"github.com/keysteward/keysteward/api/overview/internal/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/grid"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
@@ -107,10 +107,10 @@ func (e *Evaluator) narrowToKey(u *facts.KeyUser, k *fsmpb.Key) {
 	switch {
 	case d.Epoch < e.Chain.Epoch:
 	case d.Attested&1 != 0:
-		u.OnChain = beacon.Group{Counts: beacon.Counts{Attested: 1}}
+		u.OnChain = watcher.Group{Counts: watcher.Counts{Attested: 1}}
 		u.IsSingleKey = true
 	case d.Missed&lastTwo == lastTwo && !isNew:
-		u.OnChain = beacon.Group{Failing: 1, Why: u.OnChain.Why}
+		u.OnChain = watcher.Group{Failing: 1, Why: u.OnChain.Why}
 		u.IsSingleKey = true
 	}
 }
@@ -152,7 +152,7 @@ func (e *Evaluator) itemsAffectingKey(k *fsmpb.Key, u *facts.KeyUser, r facts.Ke
 	}
 	// A key that has just signed an attestation is not one of the keys that miss duties, unless
 	// signed attestations reach the chain late or not at all.
-	isCleared := u.Remote && e.At.Sub(r.LastSigned) < facts.SilentEpochs*e.Epoch && u.OnChain.Why != beacon.WhyLate
+	isCleared := u.Remote && e.At.Sub(r.LastSigned) < facts.SilentEpochs*e.Epoch && u.OnChain.Why != watcher.WhyLate
 	if u.IsSingleKey {
 		isCleared = r.Count[facts.OutcomeAttesting] > 0
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/format"
 )
 
@@ -86,7 +86,7 @@ func PodInPool(namespace, name, pool string) Scope {
 
 // Holder is a pod with keys of one pool, or the pool if h names no pod. A caller with the whole
 // pool sees it even after the pod has left.
-func Holder(h beacon.Holder) Scope {
+func Holder(h watcher.Holder) Scope {
 	if h.Pod == "" {
 		return Pool(h.Pool)
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/overview/internal/facts/factstest"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/api/overview/facts/factstest"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 )
 
 func TestScopeDecidesWhoSeesAnItem(t *testing.T) {
@@ -25,8 +25,8 @@ func TestScopeDecidesWhoSeesAnItem(t *testing.T) {
 		"project":         {Role: access.RoleViewer, Projects: []string{"p"}},
 	}
 	key := c.View().Key(c.View().Allocation("ns", "files").GetKeys()[0])
-	files := beacon.Holder{Pool: "default", Namespace: "ns", Pod: "files"}
-	left := beacon.Holder{Pool: "default", Namespace: "team", Pod: "left"}
+	files := watcher.Holder{Pool: "default", Namespace: "ns", Pod: "files"}
+	left := watcher.Holder{Pool: "default", Namespace: "team", Pod: "left"}
 	for name, tc := range map[string]struct {
 		scope  Scope
 		seenBy []string

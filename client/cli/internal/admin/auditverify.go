@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keysteward/keysteward/client"
-	"github.com/keysteward/keysteward/client/auditverify"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/internal/auditverify"
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/node/format"
 )

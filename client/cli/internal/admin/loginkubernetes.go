@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/contexts"
 	"github.com/keysteward/keysteward/client/internal/kubeaccess"
-	"github.com/keysteward/keysteward/client/kubefile"
+	"github.com/keysteward/keysteward/client/internal/kubefile"
 )
 
 // kubernetesFlags are the flags of "login --kubernetes". They cannot be set by environment

@@ -17,7 +17,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/internal/kubeaccount"
-	"github.com/keysteward/keysteward/client/kubefile"
+	"github.com/keysteward/keysteward/client/internal/kubefile"
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 	"github.com/keysteward/keysteward/node/textfile"
 )

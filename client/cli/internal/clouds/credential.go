@@ -22,7 +22,7 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/cli/internal/sso"
 	"github.com/keysteward/keysteward/client/contexts"
-	"github.com/keysteward/keysteward/client/credential"
+	"github.com/keysteward/keysteward/client/internal/credential"
 )
 
 const cacheFor = time.Minute

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/client"
-	"github.com/keysteward/keysteward/client/credential"
+	"github.com/keysteward/keysteward/client/internal/credential"
 )
 
 func TestRedirectToAnotherServerCountsAsAnOutage(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
-	"github.com/keysteward/keysteward/client/kubefile"
+	"github.com/keysteward/keysteward/client/internal/kubefile"
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 	"github.com/keysteward/keysteward/node/textfile"
 )

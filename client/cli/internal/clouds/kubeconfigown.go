@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/cli/internal/sso"
-	"github.com/keysteward/keysteward/client/kubefile"
+	"github.com/keysteward/keysteward/client/internal/kubefile"
 )
 
 // This file gets a person's own kubeconfigs after "keysteward login --sso". They contain no secret:

@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
-	"github.com/keysteward/keysteward/client/kubefile"
+	"github.com/keysteward/keysteward/client/internal/kubefile"
 )
 
 // A kubeconfig passes the token and the CA to "keysteward credential" in these environment

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
-	"github.com/keysteward/keysteward/client/kubefile"
+	"github.com/keysteward/keysteward/client/internal/kubefile"
 )
 
 type kubeconfigRemoveFlags struct {

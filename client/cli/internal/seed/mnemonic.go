@@ -83,7 +83,7 @@ func (f *MnemonicFlags) Passphrase() (passphrase, error) {
 	}
 	if err != nil {
 		return passphrase{}, fmt.Errorf(
-			"--mnemonic-passphrase-file %s: %w (if an earlier version derived your keys from this file, add --%s)",
+			"--mnemonic-passphrase-file %s: %w (if version 0.1.0 derived your keys from this file, add --%s)",
 			f.PassphraseFile, err, exactFlag)
 	}
 	return passphrase{string(text), legacy}, nil

@@ -16,8 +16,8 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/keyarg"
 	"github.com/keysteward/keysteward/client/cli/internal/keyfolder"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
-	"github.com/keysteward/keysteward/client/interchange"
 	"github.com/keysteward/keysteward/client/internal/clientconfig"
+	"github.com/keysteward/keysteward/client/internal/interchange"
 	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )

@@ -14,8 +14,8 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/keyarg"
 	"github.com/keysteward/keysteward/client/cli/internal/keyfolder"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/internal/remotekeys"
 	"github.com/keysteward/keysteward/client/keystore"
-	"github.com/keysteward/keysteward/client/remotekeys"
 	"github.com/keysteward/keysteward/node/format"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
-	"github.com/keysteward/keysteward/client/lease"
+	"github.com/keysteward/keysteward/client/internal/lease"
 	"github.com/keysteward/keysteward/node/logqueue"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/keyfolder"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/cli/internal/pauses"
-	"github.com/keysteward/keysteward/client/interchange"
+	"github.com/keysteward/keysteward/client/internal/interchange"
 	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/format"

@@ -11,7 +11,7 @@
 //	                                  wait
 //	LoopDisk.CutPower                 the same file system loses what was not synced
 //	Cluster.Starve                    a process that gets little processor time
-//	Cluster.Damage                    files of a stopped node; node/internal/datadir/DESIGN.md has
+//	Cluster.Damage                    files of a stopped node; node/datadir/DESIGN.md has
 //	                                  the table
 //	Cluster.ClockOff                  the wall clock
 //	Cluster.CertificateExpires        the certificates of both ports of a node
