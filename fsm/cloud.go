@@ -120,10 +120,6 @@ func (w cloudTxn) nextGeneration() uint64 {
 	return w.meta.GetGeneration()
 }
 
-// NextGeneration returns the generation number that will be assigned the next time any cloud is
-// instantiated or has its key rotated.
-func NextGeneration(m *fsmpb.Meta) uint64 { return m.GetGeneration() + generationStep }
-
 // generationStep is how far the counter Meta.Generation advances when a logical cloud is
 // instantiated or has its key rotated. Each of these actions needs two new numbers: first a
 // revision for the cloud's plan, and then a generation for the cloud.

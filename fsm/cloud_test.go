@@ -220,7 +220,7 @@ func TestCloudKeyIsInstalledWithItsAction(t *testing.T) {
 			r.describe("p", "c", "r")
 			r.describe("p", "d", "r")
 			for _, action := range []fsmpb.ActOnCloud_Action{instantiate, rotateKey} {
-				generation := NextGeneration(r.View().Meta())
+				generation := r.View().Meta().GetGeneration() + generationStep
 				k := &fsmpb.InstallCloudKey{
 					Project: "p", Cloud: "c", Generation: generation, Key: testCloudKey(generation),
 				}

@@ -79,7 +79,7 @@ type Restored uint64
 // nothing. If the command is refused, the uploaded backup stays stored.
 //
 // All versions of the program must reach the same result, so this command does not validate the
-// backup. The leader calls [CheckBackup] before it proposes the command. A node that cannot read
+// backup. The leader runs [checkBackup] before it proposes the command. A node that cannot read
 // the backup stops, as it does for an unreadable entry.
 func (w restoreTxn) finishRestore(c *fsmpb.FinishRestore) Result {
 	if r := w.meta.GetRestore(); r.GetId() != "" && r.GetId() == c.GetRestoreId() {
@@ -171,21 +171,13 @@ func (s *store) checkIdentity(clusterID string, index uint64, level uint32) *Ref
 	return nil
 }
 
-// CheckBackup returns the state in a backup. It checks the invariants ([View.Check]), because a
+// checkBackup returns the state in a backup. It checks the invariants ([View.Check]), because a
 // state that violates them could crash every node again and again. The argument level is the
 // cluster's feature level. The error wraps a [*Refusal], [ErrDamaged] or [ErrUnknownCommand].
 //
-// The leader calls CheckBackup before it proposes a restore. The check is not part of applying the
+// The leader checks a backup before it proposes a restore. The check is not part of applying the
 // command, because its result depends on the version of the program, which can differ between
 // members.
-func CheckBackup(in io.Reader, clusterID string, index uint64, level uint32) (*View, error) {
-	s, err := checkBackup(in, clusterID, index, level)
-	if err != nil {
-		return nil, err
-	}
-	return s.view(), nil
-}
-
 func checkBackup(in io.Reader, clusterID string, index uint64, level uint32) (*store, error) {
 	s, err := decodeSnapshot(in)
 	if err != nil {

@@ -48,7 +48,7 @@ func TestRestoreChecksTheBackupBeforeItIsProposed(t *testing.T) {
 	newer := rewritten(t, r.View(), func(m *fsmpb.Meta) { m.FeatureLevel = FeatureLevel + 1 })
 
 	check := func(data []byte, clusterID string, index uint64, level uint32) error {
-		_, err := CheckBackup(bytes.NewReader(data), clusterID, index, level)
+		_, err := checkBackup(bytes.NewReader(data), clusterID, index, level)
 		return err
 	}
 	require.NoError(t, check(good, "c", at, FeatureLevel))

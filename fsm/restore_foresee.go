@@ -12,7 +12,7 @@ import (
 // restore.
 var ErrNotRestorable = errors.New("the backup cannot be restored")
 
-// ForeseeRestore works like [CheckBackup], and also returns the state that would result from
+// ForeseeRestore works like [checkBackup], and also returns the state that would result from
 // restoring the backup over this state. It changes nothing. The caller passes a function that
 // builds the command, because the command depends on the backup's state.
 func (v *View) ForeseeRestore(

@@ -29,10 +29,6 @@ import (
 // EnvName returns the environment variable of a flag: KEYSTEWARD_TOKEN_FILE for token-file.
 func EnvName(flag string) string { return kit.EnvName(flag) }
 
-// BindEnv sets every flag that is not on the command line from its environment variable. Empty
-// variables are ignored. Call BindEnv after parsing the flags.
-func BindEnv(cmd *cobra.Command) error { return kit.BindEnv(cmd, os.LookupEnv) }
-
 // WarnOfUnknownVariables logs each KEYSTEWARD_ variable that no command reads, together with the
 // most similar variable that cmd does read. It logs no values. The variables in known are accepted,
 // and so are those that Kubernetes sets for Services.
@@ -45,7 +41,7 @@ func WarnOfUnknownVariables(cmd *cobra.Command, log *slog.Logger, known ...strin
 
 // New returns the keysteward command with all client commands. `keysteward version` prints version.
 // The flags of commands that package main adds are also bound to the environment. A command with
-// its own PersistentPreRunE must call BindEnv itself.
+// its own PersistentPreRunE must call [kit.BindEnv] itself.
 func New(version string) *cobra.Command {
 	cmd := newRootCommand(&kit.App{
 		Version: version, LookupEnv: os.LookupEnv, Terminal: kit.IsTerminal, Random: rand.Reader, Now: time.Now,

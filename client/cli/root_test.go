@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 	"testing"
 
@@ -232,7 +233,7 @@ func TestBindEnvReadsTheProcess(t *testing.T) {
 	t.Setenv("KEYSTEWARD_OUT_OF_PROCESS", "yes")
 	cmd := &cobra.Command{}
 	value := cmd.Flags().String("out-of-process", "", "")
-	require.NoError(t, BindEnv(cmd))
+	require.NoError(t, kit.BindEnv(cmd, os.LookupEnv))
 	require.Equal(t, "yes", *value)
 	require.True(t, cmd.Flags().Changed("out-of-process"))
 }

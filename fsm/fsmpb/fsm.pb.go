@@ -6452,7 +6452,7 @@ func (x *ReplaceDeposit) GetAttempt() *Attempt {
 
 // ImportKeys adds keys that were created outside the cluster and whose validators may be running.
 // They are quarantined until a ConfirmStopped. Known keys do not change, except that some retired
-// keys return from ExportLevel on (see fsm.CanReturn).
+// keys return from ExportLevel on (see fsm.View.CanReturn).
 type ImportKeys struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Keys  []*ImportedKey         `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
@@ -17697,8 +17697,8 @@ type ActOnCloud struct {
 	// Volume claims do not keep the namespace in the Kubernetes clusters that the cloud is leaving
 	// after this action.
 	DeleteNamespace bool `protobuf:"varint,10,opt,name=delete_namespace,json=deleteNamespace,proto3" json:"delete_namespace,omitempty"`
-	// A key for the generation that the action begins. The proposer created it before that number was
-	// certain, so it is discarded if its generation is wrong.
+	// A key for the generation that the action begins, which is discarded if that number is wrong.
+	// Only releases up to 0.11.0 set it.
 	Key *InstallCloudKey `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`
 	// The namespace stays in every Kubernetes cluster that the cloud is leaving after this action.
 	KeepNamespace   bool            `protobuf:"varint,5,opt,name=keep_namespace,json=keepNamespace,proto3" json:"keep_namespace,omitempty"`
