@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	route           = "httpRoute.enabled=true,httpRoute.parentRefs[0].name=g,httpRoute.hostnames={A.test,*.b.test}"
+	route           = "httpRoute.enabled=true,httpRoute.parentRefs[0].name=g,httpRoute.parentRefs[0].port=443,httpRoute.hostnames={A.test,*.b.test}"
 	traefikKind     = "traefik.io/v1alpha1/ServersTransport"
 	traefikSettings = "traefik.ingress.kubernetes.io/service."
 )

@@ -49,7 +49,7 @@ podAnnotations: {a: b}
 podLabels: {c: d}
 service: {annotations: {x: "yes"}, publicPort: 443}
 publicNames: [keys.example.org, 192.0.2.7]
-httpRoute: {enabled: true, parentRefs: [{name: public, namespace: gateway}], labels: {a: b}, annotations: {c: d}}
+httpRoute: {enabled: true, parentRefs: [{name: public, namespace: gateway, sectionName: https}], labels: {a: b}, annotations: {c: d}}
 extraObjects: [{apiVersion: v1, kind: ServiceAccount, metadata: {name: "{{ .Release.Name }}-extra"}}]
 ingress: {enabled: true, traefik: true, className: nginx, tlsSecret: public-tls, annotations: {a: b}}
 priorityClassName: high

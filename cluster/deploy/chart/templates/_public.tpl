@@ -46,6 +46,11 @@ certificate can have is left out, because a release that has one must still upgr
 {{- if not .Values.httpRoute.parentRefs -}}
 {{- fail "httpRoute.enabled needs httpRoute.parentRefs, such as [{name: GATEWAY, namespace: NAMESPACE, sectionName: HTTPS-LISTENER}]: `kubectl describe gateways -A` lists them" -}}
 {{- end -}}
+{{- range .Values.httpRoute.parentRefs -}}
+{{- if not (or .sectionName .port) -}}
+{{- fail (printf "httpRoute.parentRefs must name the HTTPS listener of %s as sectionName or port, or an HTTP listener would serve the API in plain text too: `kubectl describe gateways -A` lists them" .name) -}}
+{{- end -}}
+{{- end -}}
 {{- if not (include "keysteward.routeHosts" . | fromJsonArray) -}}
 {{- fail "httpRoute.enabled needs a host name, not only an IP address: set oidc.redirectUrl, publicNames or httpRoute.hostnames" -}}
 {{- end -}}
