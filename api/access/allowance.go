@@ -17,7 +17,9 @@ import (
 const (
 	allowancesPerLog = 5
 	allowancePeriod  = 24 * time.Hour
-	// emergencyPeriod is what pauses and revocations may use beyond the allowance without waiting.
+	// restartPeriod is what pods that come back may use beyond the allowance without waiting, and
+	// emergencyPeriod is the same for pauses and revocations.
+	restartPeriod   = allowancePeriod / 20
 	emergencyPeriod = allowancePeriod / 4
 )
 
@@ -45,12 +47,24 @@ func AllowanceName(view *fsm.View, c *fsmpb.Caller) string {
 	}
 }
 
+// Urgency says how far a change may overdraw the allowance. A program that repeats changes takes
+// each regained record, so a more urgent change would otherwise never find room.
+type Urgency int
+
+const (
+	// Routine changes wait once the allowance is used up.
+	Routine Urgency = iota
+	// Restart lets a pod sign again.
+	Restart
+	// Emergency stops damage. Such a change never waits for more than a few seconds.
+	Emergency
+)
+
 // Change describes a request that is about to write audit records.
 type Change struct {
 	// Records is the most that it can write.
 	Records int
-	// IsEmergency is set if it stops damage. It then never waits for more than a few seconds.
-	IsEmergency bool
+	Urgency Urgency
 }
 
 // ReserveRecords denies a change if the caller has used up her allowance. After a success, call
@@ -69,15 +83,15 @@ func (g *Gate) ReserveRecords(ctx context.Context, c Caller, change Change) (rel
 	if err != nil {
 		return nil, fmt.Errorf("wait for an earlier change of %s: %w", c.Name, err)
 	}
-	if err := g.checkAllowance(c, change.IsEmergency); err != nil {
+	if err := g.checkAllowance(c, change.Urgency); err != nil {
 		leave()
 		return nil, err
 	}
 	return leave, nil
 }
 
-func (g *Gate) checkAllowance(c Caller, isEmergency bool) error {
-	wait := g.allowanceWait(c, isEmergency)
+func (g *Gate) checkAllowance(c Caller, urgency Urgency) error {
+	wait := g.allowanceWait(c, urgency)
 	if wait == 0 {
 		return nil
 	}
@@ -93,12 +107,12 @@ func (g *Gate) checkAllowance(c Caller, isEmergency bool) error {
 }
 
 // allowanceWait returns how long the caller's next change must wait, and notes that she was slowed.
-func (g *Gate) allowanceWait(c Caller, isEmergency bool) time.Duration {
+func (g *Gate) allowanceWait(c Caller, urgency Urgency) time.Duration {
 	if !c.Limited() {
 		return 0
 	}
 	name := AllowanceName(g.state(), c.Proto())
-	wait := g.limits.records.wait(name, isEmergency)
+	wait := g.limits.records.wait(name, urgency)
 	if wait > 0 {
 		now := time.Now()
 		g.slowed.add(SlowedCaller{
@@ -108,5 +122,5 @@ func (g *Gate) allowanceWait(c Caller, isEmergency bool) time.Duration {
 	return wait
 }
 
-// IsSlowed reports whether the holder's credential has used up its allowance.
-func (h Holder) IsSlowed() bool { return h.gate.allowanceWait(h.caller, false) > 0 }
+// IsSlowed reports whether the holder's allowance has no room even for a [Restart].
+func (h Holder) IsSlowed() bool { return h.gate.allowanceWait(h.caller, Restart) > 0 }

@@ -92,12 +92,15 @@ func (l *ledger) reserve(name string, records int) (release func(), fits bool) {
 }
 
 // wait returns how long it takes until the allowance has room for a change.
-func (l *ledger) wait(name string, isEmergency bool) time.Duration {
+func (l *ledger) wait(name string, urgency Urgency) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.read()
 	wait := l.used(name, now) + l.perRecord - allowancePeriod
-	if a := l.accounts[name]; a != nil && isEmergency {
+	if urgency == Restart {
+		wait -= restartPeriod
+	}
+	if a := l.accounts[name]; a != nil && urgency == Emergency {
 		wait = min(wait-emergencyPeriod, a.lastEmergency.Add(l.perRecord).Sub(now))
 	}
 	return max(0, wait)

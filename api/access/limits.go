@@ -114,7 +114,7 @@ func (h Holder) LimitRate() error {
 	if err := h.gate.checkRateLimit(h.caller); err != nil {
 		return err
 	}
-	return h.gate.checkAllowance(h.caller, false)
+	return h.gate.checkAllowance(h.caller, Routine)
 }
 
 // LimitReports counts a status report for the pod, and denies it if there are too many.

@@ -73,7 +73,7 @@ var (
 	CallerSlowed = declare(Kind{
 		code: "caller-slowed", severity: "warning", area: "cluster",
 		alert: "KeystewardNeedsAttention", runbook: "by-alert",
-		when: "a caller with limits had to wait within the last hour, because she has used up her [allowance of audit records](audit.md#the-allowance-of-a-caller-with-limits)",
+		when: "a caller with limits had to wait within the last hour, because she has used up her [allowance of audit records](../operate/audit.md#the-allowance-of-a-caller-with-limits)",
 	})
 	CertificateAuthority = declare(Kind{
 		code: "certificate-authority", severity: "critical", area: "cluster",

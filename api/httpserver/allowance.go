@@ -22,9 +22,21 @@ func (c *Call) reserveRecordsOf(cmd *fsmpb.Command) (release func(), err error) 
 		return func() {}, nil
 	}
 	return c.ReserveRecords(access.Change{
-		Records:     recordsPerCommand + proto.Size(cmd)/fsm.PubkeyLength,
-		IsEmergency: cmd.GetPauseSigning() != nil || cmd.GetRevokeToken() != nil,
+		Records: recordsPerCommand + proto.Size(cmd)/fsm.PubkeyLength,
+		Urgency: urgencyOf(c.Node().View(), cmd),
 	})
+}
+
+func urgencyOf(view *fsm.View, cmd *fsmpb.Command) access.Urgency {
+	p := cmd.GetAllocateToSigner().GetPod()
+	before := view.Allocation(p.GetNamespace(), p.GetName())
+	switch {
+	case cmd.GetPauseSigning() != nil, cmd.GetRevokeToken() != nil:
+		return access.Emergency
+	case before != nil && before.GetPod().GetUid() != p.GetUid():
+		return access.Restart
+	}
+	return access.Routine
 }
 
 // keepsSigning reports whether a command only lets a pod keep its keys, or tells it that it has

@@ -129,6 +129,23 @@ func TestSlowedCallerPausesAndKeepsSigning(t *testing.T) {
 	})
 }
 
+func TestPodsOfASlowedCallerComeBackButCannotFloodTheLog(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		h.remoteKeys("web", "u1", 1)
+		eve := newTenant(h, "eve")
+		eve.use(allowance - 50)
+		eve.flood()
+		require.Equal(h, http.StatusTooManyRequests, eve.resume().Code)
+		require.Equal(h, http.StatusOK, tenant{h: h, as: withBearer(h.tokens[access.RoleOperator])}.resume().Code)
+		require.Equal(h, http.StatusAccepted, h.post(remoteRequest("web", "u2", 1), "", eve.as).Code)
+
+		eve.use(allowance / 20)
+		require.Equal(h, http.StatusTooManyRequests, h.post(remoteRequest("web", "u3", 1), "", eve.as).Code)
+		require.Equal(h, http.StatusOK, eve.pause().Code)
+	})
+}
+
 // slowNode lets many requests reach their proposals before the first is applied.
 type slowNode struct{ *fakeNode }
 

@@ -256,6 +256,22 @@ func TestRestoreConfirmAsksForAChoiceOfFeeRecipients(t *testing.T) {
 	}
 }
 
+func TestRestoreConfirmSaysHowToRevertWithALeaderOfTheLastRelease(t *testing.T) {
+	t.Parallel()
+	cluster := clienttest.Start(t, 1)
+	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
+		if r.Method == http.MethodGet {
+			writeAnswer(w, wire.Restore{Number: 1, Open: true, FeeRecipientsDiffer: true})
+		} else {
+			clienttest.Problem(w, http.StatusBadRequest, "invalid-field", "revertFeeRecipients: unknown field")
+		}
+		return true
+	}
+	got := at(cluster).run(t, "restore", "confirm", "--validators-stopped", "--revert-fee-recipients")
+	require.Equal(t, ExitFailure, got.code)
+	require.Contains(t, got.err, "keysteward restore accept POOL")
+}
+
 func TestStoredBackupsAreListedAndRestored(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)

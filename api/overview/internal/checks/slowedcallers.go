@@ -14,7 +14,7 @@ var CallerSlowed = &Kind{
 	Code: "caller-slowed", Severity: warning, Area: wire.AreaCluster,
 	Alert: generalAlert, Runbook: remedyTable,
 	When: "a caller with limits had to wait within the last hour, because she has used up her " +
-		"[allowance of audit records](audit.md#the-allowance-of-a-caller-with-limits)",
+		"[allowance of audit records](../operate/audit.md#the-allowance-of-a-caller-with-limits)",
 }
 
 var slowedCallers = Check{Kinds: []*Kind{CallerSlowed}, Find: slowedCallerItems}

@@ -147,7 +147,7 @@ func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 			return err
 		}
 		if err := f.confirm(ctx, cmd, a, c, confirmation); err != nil {
-			return err
+			return f.explain(err)
 		}
 	}
 	f.Done(cmd, kit.Fields{"confirmed": before.Number, "depositsHeld": held || f.holdDeposits}, "%s", result)
@@ -180,6 +180,17 @@ func checkFeeRecipients(r wire.Restore, confirmation wire.RestoreWord) error {
 		}
 	}
 	return errors.New("the restore is not confirmed: " + restoreadvice.Undecided(pools, confirmation))
+}
+
+// explain says what to do if the leader does not know --revert-fee-recipients.
+func (f *restoreConfirmFlags) explain(err error) error {
+	if f.revertFeeRecipients && client.IsType(err, "invalid-field") {
+		return fmt.Errorf(
+			"%w: with a leader of 0.11.0, run keysteward restore accept POOL for each disputed pool, and confirm without --revert-fee-recipients",
+			err,
+		)
+	}
+	return err
 }
 
 // restorePoll is how often "restore confirm --wait" checks whether the restore can be confirmed.
