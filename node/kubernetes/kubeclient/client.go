@@ -1,6 +1,7 @@
 // Package kubeclient provides typed clients for the Kubernetes resources that Keysteward uses, on
 // top of client-go's REST client. The typed clients of client-go are avoided, because they register
-// the types of every API group, which takes a fifth of the time to compile Keysteward.
+// the types of every API group, which makes the program over a fifth larger. Every validator pod
+// runs that program. The figures are in ../DESIGN.md.
 package kubeclient
 
 import (
