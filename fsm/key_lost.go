@@ -270,15 +270,20 @@ func (w keyTxn) takeLostKeysAlong(p *fsmpb.Pod, from, pool uint32) {
 	// can still have them.
 	stillLost := slices.DeleteFunc(slices.Clone(was.GetPubkeys()), func(pubkey []byte) bool {
 		k := w.key(pubkey)
-		return k != nil && PoolID(k) == pool && needsNoOperator(k) && k.GetFormerHolder() == p.FullName()
+		isOwn := k.GetFormerHolder() == p.FullName() && k.GetReservedBy() == ""
+		return isOwn && PoolID(k) == pool && needsNoOperator(k)
 	})
 	arrived := min(was.GetCount(), count32(was.GetPubkeys())-count32(stillLost))
 	l := withFewerLosses(was, arrived, stillLost)
-	if l.GetCount() == 0 {
+	// A running pod awaits the keys that arrived, so it can lose them again. A stopped pod may have
+	// given them up, which would hide a later loss.
+	if w.allocation(p) == nil {
+		l.Left = was.GetLeft()
+	}
+	if l.GetCount() == 0 && l.GetLeft() == was.GetLeft() {
 		return
 	}
 	l.Pool = pool
-	l.Left = was.GetLeft()
 	l.Fence = w.nextFence()
 	// Either of two counts can be the outdated one, so the pod gets what both allow.
 	if other := w.view().LostKeysOf(p, pool); other.GetCount() > 0 {

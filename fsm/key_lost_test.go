@@ -305,6 +305,10 @@ func TestKeyThatMovedAheadStaysLostIfThePodCannotHaveIt(t *testing.T) {
 			r.ok(&fsmpb.MoveKeys{Pubkeys: [][]byte{key}, Pool: "y"})
 			r.takeAsB()
 		},
+		"another pod reserved it": func(r *replica, key []byte) {
+			r.ok(&fsmpb.MoveKeys{Pubkeys: [][]byte{key}, Pool: "y"})
+			r.ok(&fsmpb.AllocateToSigner{Pod: testPod("b", "b"), Keys: 2, Pool: "y"})
+		},
 		"its import is not confirmed": func(r *replica, key []byte) {
 			r.ok(&fsmpb.ExportKeys{Pubkeys: [][]byte{key}, ExportId: "e", Force: true})
 			r.importInto("y", key)
@@ -315,10 +319,20 @@ func TestKeyThatMovedAheadStaysLostIfThePodCannotHaveIt(t *testing.T) {
 			r, keys := holdingFour(t)
 			moveAhead(r, keys[0])
 			r.ok(&fsmpb.MoveKeys{Pubkeys: keys[1:], Pool: "y"})
-			require.Len(t, r.askAs("2", "y", 4).Allocation.GetKeys(), 3)
-			require.Zero(t, r.View().Shortfall())
+			require.Equal(t, 3, total(r.askAs("2", "y", 4)))
 		})
 	}
+}
+
+func TestKeyThatMovedAheadAndExitsIsNotBoughtAgain(t *testing.T) {
+	t.Parallel()
+	r, keys := holdingFour(t)
+	r.ok(&fsmpb.MoveKeys{Pubkeys: keys[:1], Pool: "y"})
+	r.ok(&fsmpb.MoveKeys{Pubkeys: keys[1:], Pool: "y"})
+	r.retire(RetiredExited, keys[0])
+	r.releaseA()
+	require.Len(t, r.askAs("2", "y", 4).Allocation.GetKeys(), 3)
+	require.Zero(t, r.View().Shortfall())
 }
 
 func TestCountOfAnEarlierMoveHidesNoLaterLoss(t *testing.T) {
