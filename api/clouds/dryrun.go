@@ -123,6 +123,7 @@ func (r dryRun) tryCloud(ctx context.Context, cloud wire.DryRunCloud) (refusals 
 	}
 	act := &fsmpb.ActOnCloud{Project: cloud.Project, Cloud: cloud.Name, Action: dryRunActions[cloud.Action]}
 	if _, err := r.sandbox.Decide(fsmpb.NewCommand(act)); err != nil {
+		err = adviseOnNamespaceInUse(r.call, r.sandbox.View(), act, err)
 		return []string{string(cloud.Action) + ": " + r.call.ProblemOf(err).Detail}
 	}
 	return nil

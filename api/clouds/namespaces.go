@@ -74,7 +74,7 @@ func (s *Service) proposeAction(c *httpserver.Call, a *fsmpb.ActOnCloud) (err er
 		}
 	}
 	_, err = c.Propose(fsmpb.NewCommand(a))
-	return err
+	return adviseOnNamespaceInUse(c, c.Node().View(), a, err)
 }
 
 // readAdoptions returns the namespaces that a request adopts for the cloud k.

@@ -130,3 +130,28 @@ func TestNamespaceIsCheckedWithTheRequestBelowItsFeatureLevel(t *testing.T) {
 	delete(foreign, "two")
 	require.Equal(t, http.StatusAccepted, act("update"), "a withdrawal needs no cluster")
 }
+
+func TestRefusalNamesTheCloudThatHasTheNamespace(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	h.node.RaiseFeatureLevel()
+	h.withCloud()
+	h.act("apply")
+	const second = "/v2/projects/bank/logical-clouds/b"
+	h.createAsAdmin("/v2/projects", `{"metadata":{"name":"bank"}}`)
+	h.createAsAdmin("/v2/projects/bank/logical-clouds",
+		`{"metadata":{"name":"b"},"spec":{"namespace":"ns","user":{"userName":"joe"}}}`)
+	h.createAsAdmin(second+"/cluster-references", reference("two", "two"))
+	h.createAsAdmin(second+"/user-permissions", permission("view", "ns"))
+	refusal := func(role access.Role, as ...requestOption) string {
+		w := h.do(role, http.MethodPost, second+"/apply", "", as...)
+		return requireProblem(t, w, http.StatusConflict, problem.InUse, "").Detail
+	}
+	require.Contains(t, refusal(access.RoleOperator), "keysteward clouds terminate p c --keep-namespace")
+	require.Equal(t,
+		"another project uses namespace ns of Kubernetes cluster cp/two: "+
+			"use another namespace, or ask an operator without limits",
+		refusal("", h.limitedToken(access.RoleOperator, nil, []string{"bank"})))
+	h.act("terminate")
+	require.Contains(t, refusal(access.RoleOperator), "logical cloud p/c is still being removed from cp/two")
+}

@@ -30,6 +30,7 @@ func TestCloudsAndCSRsOnKubernetes(t *testing.T) { //nolint:tparallel // the las
 			"namespace needs adoption": testNamespaceNeedsAdoption,
 			"namespace of the project": testProjectGetsItsNamespaceAgain,
 			"namespace of others":      testNamespaceOfAnotherProject,
+			"old namespace of others":  testOldNamespaceIsDisowned,
 			"namespace appears first":  testNamespaceAppearsBeforeItsCreation,
 			"namespace that was there": testForeignNamespace,
 			"shared namespace":         testSharedNamespace, "rotate key": testRotateKey,

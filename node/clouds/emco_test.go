@@ -95,6 +95,7 @@ func TestCloudsThroughEMCO(t *testing.T) {
 			testProjectGetsItsNamespaceAgain(t, s.scene)
 		},
 		"namespace of others": testRsyncNamespaceOfAnotherProject,
+		"marker deleted":      testRsyncMarkerIsDeleted,
 	})
 	run("rsync", tests{"leader dies": rsyncFaults(leaderDies)})
 	run("rsync", tests{"response lost": rsyncFaults(responseLost)})

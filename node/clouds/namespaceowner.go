@@ -114,12 +114,19 @@ func (t *cloudTask) withhold(ctx context.Context, c *clusterConnection, cloud *f
 	return joinErrors([]error{err, notOwnedError(cloud, t.worker.key)})
 }
 
-// disownOtherProject empties annotationCreatedFor if it names another project. Otherwise, that
-// project could take the namespace back with the content of this one.
+// disownOtherProject empties annotationCreatedFor unless we created the namespace for this project.
+// Otherwise, another project could take the namespace back with the content of this one. That also
+// holds without the annotation: see [isCreatedFor].
 func (c *clusterConnection) disownOtherProject(
-	ctx context.Context, n *core.Namespace, project string,
+	ctx context.Context, view *fsm.View, n *core.Namespace, project string,
 ) (*core.Namespace, error) {
-	if named := n.Annotations[annotationCreatedFor]; named == "" || named == project {
+	named, found := n.Annotations[annotationCreatedFor]
+	mayBeOthers := named != "" && named != project
+	if !found {
+		mayBeOthers = n.Annotations[annotationCreatedBy] == view.Meta().GetClusterId() &&
+			!isCreatedFor(view, project, n)
+	}
+	if !mayBeOthers {
 		return n, nil
 	}
 	emptied := map[string]any{annotationCreatedFor: ""}

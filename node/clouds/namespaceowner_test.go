@@ -135,9 +135,10 @@ func testNamespaceOfAnotherProject(t *testing.T, s *scene) {
 	require.False(t, isCreatedFor(s.View(), "other", s.requireNamespace()), "it now has this project's content")
 }
 
-func testRsyncNamespaceOfAnotherProject(t *testing.T, s emco) {
-	t.Helper()
-	s.lead()
+// useInOtherProject instantiates and terminates an unlimited caller's cloud of another project in
+// the namespace of the cloud c, and keeps the namespace.
+func (s *scene) useInOtherProject() {
+	s.t.Helper()
 	const other = "other"
 	for _, o := range []*fsmpb.Object{
 		{Kind: &fsmpb.Object_Project{Project: &fsmpb.Project{Metadata: named(other)}}},
@@ -152,13 +153,62 @@ func testRsyncNamespaceOfAnotherProject(t *testing.T, s emco) {
 		s.put(false, o)
 	}
 	act := func(action fsmpb.ActOnCloud_Action, want fsmpb.CloudState) {
-		s.propose(fsmpb.NewCommand(&fsmpb.ActOnCloud{Project: other, Cloud: "c", Action: action}))
+		s.propose(fsmpb.NewCommand(&fsmpb.ActOnCloud{
+			Project: other, Cloud: "c", Action: action, KeepNamespace: action == fsmpb.ActOnCloud_ACTION_TERMINATE,
+		}))
 		s.eventually(func() bool { return s.View().Cloud(other, "c").GetState() == want }, "c", "%v", want)
 	}
 	act(fsmpb.ActOnCloud_ACTION_INSTANTIATE, fsmpb.CloudState_CLOUD_STATE_INSTANTIATED)
 	act(fsmpb.ActOnCloud_ACTION_TERMINATE, fsmpb.CloudState_CLOUD_STATE_TERMINATED)
+}
+
+func testOldNamespaceIsDisowned(t *testing.T, s *scene) {
+	t.Helper()
+	s.lead(noDriftChecks)
+	s.limitedCloud()
+	s.awaitUp("c")
+	s.setCreatedFor("null") // An earlier version created it.
+	s.update()
+	require.NotContains(t, s.requireNamespace().Annotations, annotationCreatedFor)
+	s.terminateKeeping("c")
+	s.awaitTerminated("c")
+	s.useInOtherProject()
+	s.instantiate("c")
+	s.requireWithheld()
+}
+
+func testRsyncNamespaceOfAnotherProject(t *testing.T, s emco) {
+	t.Helper()
+	_, stop := s.lead()
+	s.useInOtherProject()
 	before := s.requireNamespace()
 	s.limitedCloud()
 	s.requireWithheld()
 	require.Equal(t, before, s.requireNamespace())
+
+	// Once the namespace is deleted, its name is free, and the new one stays the project's.
+	require.NoError(t, s.admin(0).CoreV1().Namespaces().Delete(t.Context(), before.Name, metav1.DeleteOptions{}))
+	s.awaitUp("c")
+	stop()
+	s.lead()
+	require.Equal(t, "b", s.relabel(map[string]string{"team": "b"})["team"])
+	s.requireMay(s.user("c", 0), "c", s.namespace("c"))
+}
+
+func testRsyncMarkerIsDeleted(t *testing.T, s emco) {
+	t.Helper()
+	s.lead()
+	s.limitedCloud()
+	s.awaitUp("c")
+	bindings := s.admin(0).RbacV1().RoleBindings(s.namespace("c"))
+	list := must(bindings.List(t.Context(), metav1.ListOptions{LabelSelector: "!keysteward.io/cloud"}))(t)
+	require.Len(t, list.Items, 1)
+	marker := list.Items[0]
+	require.NoError(t, bindings.Delete(t.Context(), marker.Name, metav1.DeleteOptions{}))
+	s.act("c", fsmpb.ActOnCloud_ACTION_UPDATE)
+	require.Contains(t, s.awaitCode("c", 0, CodeNamespaceNotOwned), "RoleBinding "+marker.Name+", is missing")
+
+	marker.ObjectMeta = metav1.ObjectMeta{Name: marker.Name}
+	must(bindings.Create(t.Context(), &marker, metav1.CreateOptions{}))(t)
+	s.awaitUp("c")
 }

@@ -18,11 +18,11 @@ import (
 const (
 	keptOnRequest    = "an operator asked to keep it"
 	keptAsForeign    = "Keysteward did not create it"
-	keptThroughRsync = "no namespace is deleted through rsync"
+	keptThroughRsync = "no namespace is deleted through rsync, and role bindings that users created there still give access"
 )
 
 // howToDelete ends the reason for which volume claims keep a namespace.
-const howToDelete = "; to delete it, give --delete-namespace with the removal, or use kubectl afterwards"
+const howToDelete = "; its service accounts, and others to whom users gave rights there, keep their access; to delete it, give --delete-namespace with the removal, or use kubectl afterwards"
 
 // maxNamedClaims is how many volume claims a reason names.
 const maxNamedClaims = 3

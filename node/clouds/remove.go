@@ -36,6 +36,9 @@ func (t *cloudTask) remove(ctx context.Context, c *clusterConnection) error {
 	if err == nil && !foreign {
 		kept, err = t.worker.releaseNamespace(ctx, c, cloud.GetNamespace(), t.mayDeleteVolumes())
 	}
+	if err == nil && !foreign {
+		kept, err = t.worker.unbindUsers(ctx, c, row, kept)
+	}
 	if err != nil {
 		return err
 	}

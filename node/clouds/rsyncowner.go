@@ -16,17 +16,19 @@ import (
 // records of the clouds that name the namespace.
 func (it *rsyncIteration) applyInNamespace(ctx context.Context, name string, rows []*fsmpb.Certificate) {
 	id := it.namespaceRecord(name).ID
-	// A cloud must not even label a namespace that was created for another project.
+	// A cloud must not even label a namespace that was created for another project. If no cloud may
+	// use the namespace, only its creation is tried, because it may have been deleted.
 	project, created := it.cluster.CreatedFor(id)
-	rows = slices.DeleteFunc(rows, func(row *fsmpb.Certificate) bool {
-		isOthers := created && project != row.GetProject() && !hasGrant(it.view, row)
-		if isOthers {
-			it.withhold(row)
+	isOthers := func(row *fsmpb.Certificate) bool {
+		return created && project != row.GetProject() && !hasGrant(it.view, row)
+	}
+	if allowed := slices.DeleteFunc(slices.Clone(rows), isOthers); len(allowed) > 0 {
+		for _, row := range rows {
+			if isOthers(row) {
+				it.withhold(row, id)
+			}
 		}
-		return isOthers
-	})
-	if len(rows) == 0 {
-		return
+		rows = allowed
 	}
 	namespace, ours := it.installNamespace(ctx, name, rows)
 	for _, row := range rows {
@@ -34,7 +36,7 @@ func (it *rsyncIteration) applyInNamespace(ctx context.Context, name string, row
 		isRefused := !ours && (!namespace.unfinished || row.GetCode() == CodeNamespaceNotOwned)
 		failed := true
 		if isRefused && !hasGrant(it.view, row) {
-			it.withhold(row)
+			it.withhold(row, id)
 		} else {
 			failed = it.applyPlan(ctx, row, namespace).why.code != ""
 		}
@@ -49,10 +51,15 @@ func (it *rsyncIteration) namespaceRecord(name string) rsync.Record {
 }
 
 // withhold reports that a cloud may not use its namespace. Its AppContexts are then not wanted, so
-// any that exist are removed.
-func (it *rsyncIteration) withhold(row *fsmpb.Certificate) {
+// any that exist are removed. id is that of the namespace's AppContext.
+func (it *rsyncIteration) withhold(row *fsmpb.Certificate, id string) {
 	why := explain(notOwnedError(cloudOf(it.view, row), it.worker.key))
-	why.detail = truncateDetail(why.detail + " (through rsync, a namespace that cannot be created looks the same)")
+	hint := "through rsync, a namespace that cannot be created looks the same"
+	if project, created := it.cluster.CreatedFor(id); created && project == row.GetProject() {
+		hint = "it once created a namespace of this name, but the proof, RoleBinding " + rsync.MarkerName(id) +
+			", is missing there: the binding was deleted, or the namespace was replaced"
+	}
+	why.detail = truncateDetail(why.detail + " (" + hint + ")")
 	name := cloudName{row.GetProject(), row.GetCloud()}
 	it.objects[name] = it.objects[name].merge(combinedProgress{true, why})
 }

@@ -35,7 +35,7 @@ func (it *rsyncIteration) newContext(row *fsmpb.Certificate, slot string, conten
 
 // installNamespace takes the next step toward creating a namespace through EMCO's rsync. The
 // argument rows has the records of the logical clouds that share the namespace. ours is set
-// once the namespace is known to be one that we created.
+// once the namespace is known to be one that we created for their project.
 //
 // The namespace's AppContext keeps its ID across revisions. Whether we created the namespace is
 // stored under that ID, and a new ID would lose this fact.
@@ -44,12 +44,14 @@ func (it *rsyncIteration) installNamespace(
 ) (result combinedProgress, ours bool) {
 	wanted := newNamespaceMeta()
 	revision := uint64(0)
+	granted := false
 	for _, row := range rows {
+		granted = granted || hasGrant(it.view, row)
 		wanted.add(plannedMeta(cloudOf(it.view, row)))
 		revision = max(revision, row.GetWanted())
 	}
 	r := it.namespaceRecord(name)
-	r.CreatedFor = rows[0].GetProject() // Clouds of different projects never share a namespace.
+	r.WantedFor = rows[0].GetProject() // Clouds of different projects never share a namespace.
 	r.Version = rsync.ID(wanted.labels, revision)
 	if len(wanted.annotations) > 0 {
 		// Annotations enter the version only if there are any, so that a namespace without
@@ -64,7 +66,7 @@ func (it *rsyncIteration) installNamespace(
 		Name:        name,
 		Labels:      wanted.labels,
 		Annotations: wanted.annotations,
-	})
+	}, granted)
 	for _, row := range rows {
 		own := plannedMeta(cloudOf(it.view, row))
 		it.remarks[cloudName{row.GetProject(), row.GetCloud()}] = slices.Concat(

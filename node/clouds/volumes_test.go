@@ -28,6 +28,8 @@ func TestVolumeClaimsKeepANamespace(t *testing.T) {
 		"claims cannot be read":  testClaimsCannotBeListed,
 		"the cloud orders it":    testCloudDeletesItsClaims,
 		"the order is withdrawn": testDeletionIsWithdrawn,
+		"users bound themselves": testUsersAreUnbound,
+		"unbinding is refused":   testUnbindingIsRefused,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

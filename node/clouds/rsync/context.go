@@ -61,6 +61,9 @@ type Record struct {
 	// CreatedFor is the project for which Keysteward created the namespace. It is empty once
 	// another project has used the namespace, and in the records of versions up to 0.11.0.
 	CreatedFor string `json:"createdFor,omitempty"`
+	// WantedFor is the project whose clouds want the namespace. It becomes CreatedFor if this
+	// AppContext creates the namespace.
+	WantedFor string `json:"wantedFor,omitempty"`
 }
 
 // Has reports whether the AppContext contains an object of this kind.

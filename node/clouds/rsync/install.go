@@ -34,7 +34,8 @@ type Progress struct {
 	Labels map[string]string
 	// Annotations is like Labels, but has the annotations.
 	Annotations map[string]string
-	// Ours is set only with Done. It means that the namespace is one that Keysteward created.
+	// Ours is set only with Done. It means that Keysteward created the namespace for the project
+	// that wants it.
 	Ours bool
 }
 

@@ -33,7 +33,12 @@ const (
 // ApplyNamespace takes the next step toward creating a namespace with these labels and annotations.
 // If we created the namespace earlier, it updates them instead. Done does not imply success: for
 // example, another party's namespace is left as it is. The [Progress] says what was actually set.
-func (c *Cluster) ApplyNamespace(ctx context.Context, want Record, meta kubeclient.ApplyMeta) (Progress, error) {
+//
+// granted means that the project want.WantedFor may use the namespace, whoever it was created for.
+// Without that, a namespace of another project stays as it is, but is created if it was deleted.
+func (c *Cluster) ApplyNamespace(
+	ctx context.Context, want Record, meta kubeclient.ApplyMeta, granted bool,
+) (Progress, error) {
 	t := c.contexts[want.ID]
 	if t == nil {
 		t = &trackedContext{}
@@ -46,9 +51,14 @@ func (c *Cluster) ApplyNamespace(ctx context.Context, want Record, meta kubeclie
 		return Progress{}, err
 	}
 	namespace := s.resource(meta.Name + "+" + KindNamespace)
-	marker := s.resource(markerName(want.ID) + "+" + kindMarker)
+	marker := s.resource(MarkerName(want.ID) + "+" + kindMarker)
 	created, set := s.namespaceResult(&t.Record, namespace, marker)
-	if created && t.CreatedFor != want.CreatedFor {
+	want.CreatedFor = t.CreatedFor
+	if s.hasCreated(&t.Record, marker) {
+		want.CreatedFor = t.WantedFor
+	}
+	isOwn := want.CreatedFor == want.WantedFor
+	if granted && !isOwn {
 		want.CreatedFor = ""
 	}
 	want.Created = created
@@ -64,12 +74,12 @@ func (c *Cluster) ApplyNamespace(ctx context.Context, want Record, meta kubeclie
 		err = c.write(ctx, s, t, createNamespaceContext(want, meta))
 	case !attempted:
 		err = c.installAgain(ctx, s, t)
-	case t.Step == stepCreate && want.Created && s.statusOf(marker) != applied:
+	case t.Step == stepCreate && want.Created && (isOwn || granted) && s.statusOf(marker) != applied:
 		err = c.write(ctx, s, t, labelNamespaceContext(want, meta))
 	default:
 		done = true
 		// Both steps apply the marker only in a namespace that we created.
-		t.ours = s.statusOf(marker) == applied
+		t.ours = isOwn && s.statusOf(marker) == applied
 		err = c.keepResult(ctx, s, t, want)
 	}
 	p, err := t.progress(s, done, err)
@@ -105,7 +115,7 @@ func (c *Cluster) RetryNamespace(id string) {
 // an applied marker proves that the namespace is ours. The proof survives if rsync repeats the run:
 // that run fails at the existing namespace, and never gets to overwrite the marker's status.
 func (s *contextState) namespaceResult(r *Record, namespace, marker string) (created bool, set kubeclient.ApplyMeta) {
-	justCreated := r.Step == stepCreate && s.statusOf(marker) == applied
+	justCreated := s.hasCreated(r, marker)
 	switch {
 	case justCreated, s.statusOf(namespace) == applied:
 		set = s.object(namespace).Metadata
@@ -116,12 +126,19 @@ func (s *contextState) namespaceResult(r *Record, namespace, marker string) (cre
 	return r.Created || justCreated, set
 }
 
+// hasCreated reports whether the AppContext, as it is now written, has created the namespace.
+func (s *contextState) hasCreated(r *Record, marker string) bool {
+	return r.Step == stepCreate && s.statusOf(marker) == applied
+}
+
 func (c *Cluster) keepResult(ctx context.Context, s *contextState, t *trackedContext, result Record) error {
 	r := t.Record
 	r.Created = result.Created
+	r.CreatedFor = result.CreatedFor
 	r.Labels = result.Labels
 	r.Annotations = result.Annotations
-	if r.Created != t.Created || !maps.Equal(r.Labels, t.Labels) || !maps.Equal(r.Annotations, t.Annotations) {
+	sameOrigin := r.Created == t.Created && r.CreatedFor == t.CreatedFor
+	if !sameOrigin || !maps.Equal(r.Labels, t.Labels) || !maps.Equal(r.Annotations, t.Annotations) {
 		if err := c.commit(ctx, s, putOp(c.prefix+r.ID, r)); err != nil {
 			return err
 		}
@@ -162,10 +179,12 @@ func namespaceObject(meta kubeclient.ApplyMeta) *kubeclient.ApplyConfiguration {
 
 const kindMarker = "RoleBinding"
 
-func markerName(id string) string { return "keysteward-created-" + id }
+// MarkerName returns the name of the RoleBinding that proves that the AppContext with this ID has
+// created its namespace.
+func MarkerName(id string) string { return "keysteward-created-" + id }
 
 func markerObject(id, namespace string) *kubeclient.ApplyConfiguration {
-	meta := kubeclient.ApplyMeta{Name: markerName(id), Namespace: namespace}
+	meta := kubeclient.ApplyMeta{Name: MarkerName(id), Namespace: namespace}
 	return kubeclient.NewApplyConfiguration(rbac.SchemeGroupVersion, kindMarker, meta)
 }
 
