@@ -23,17 +23,15 @@ func (c *Call) reserveRecordsOf(cmd *fsmpb.Command) (release func(), err error) 
 	}
 	return c.ReserveRecords(access.Change{
 		Records: recordsPerCommand + proto.Size(cmd)/fsm.PubkeyLength,
-		Urgency: urgencyOf(c.Node().View(), cmd),
+		Urgency: urgencyOf(cmd),
 	})
 }
 
-func urgencyOf(view *fsm.View, cmd *fsmpb.Command) access.Urgency {
-	p := cmd.GetAllocateToSigner().GetPod()
-	before := view.Allocation(p.GetNamespace(), p.GetName())
+func urgencyOf(cmd *fsmpb.Command) access.Urgency {
 	switch {
 	case cmd.GetPauseSigning() != nil, cmd.GetRevokeToken() != nil:
 		return access.Emergency
-	case before != nil && before.GetPod().GetUid() != p.GetUid():
+	case cmd.GetAllocateToSigner() != nil, cmd.GetRenewLease() != nil:
 		return access.Restart
 	}
 	return access.Routine

@@ -139,6 +139,7 @@ func TestPodsOfASlowedCallerComeBackButCannotFloodTheLog(t *testing.T) {
 		require.Equal(h, http.StatusTooManyRequests, eve.resume().Code)
 		require.Equal(h, http.StatusOK, tenant{h: h, as: withBearer(h.tokens[access.RoleOperator])}.resume().Code)
 		require.Equal(h, http.StatusAccepted, h.post(remoteRequest("web", "u2", 1), "", eve.as).Code)
+		require.Equal(h, http.StatusAccepted, h.post(remoteRequest("released", "u4", 1), "", eve.as).Code)
 
 		eve.use(allowance / 20)
 		require.Equal(h, http.StatusTooManyRequests, h.post(remoteRequest("web", "u3", 1), "", eve.as).Code)

@@ -115,7 +115,7 @@ func (w *clusterWorker) prepareNamespace(
 	case !mayUse(view, cloud, w.key, found):
 		return nil, notOwnedError(cloud, w.key)
 	}
-	changed, err := c.disownOtherProject(ctx, view, found, cloud.GetProject())
+	changed, err := c.noteOwner(ctx, view, found, cloud.GetProject())
 	if err == nil {
 		changed, err = w.takeOverLabels(ctx, c, view, changed, wanted.labels)
 	}

@@ -14,9 +14,9 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
-// annotationCreatedFor names the project for which a namespace was created. It is set only at the
-// creation, and emptied when a cloud of another project uses the namespace. Whoever can forge it
-// can already write the namespace.
+// annotationCreatedFor names the project for which a namespace was created. It is emptied when a
+// cloud of another project uses the namespace. Whoever can forge it can already write the
+// namespace.
 const annotationCreatedFor = "keysteward.io/created-for"
 
 // keptAsNotOwned is why the removal of a cloud does not touch a namespace that it may not use.
@@ -114,21 +114,37 @@ func (t *cloudTask) withhold(ctx context.Context, c *clusterConnection, cloud *f
 	return joinErrors([]error{err, notOwnedError(cloud, t.worker.key)})
 }
 
-// disownOtherProject empties annotationCreatedFor unless we created the namespace for this project.
-// Otherwise, another project could take the namespace back with the content of this one. That also
-// holds without the annotation: see [isCreatedFor].
-func (c *clusterConnection) disownOtherProject(
+// noteOwner empties annotationCreatedFor unless we created the namespace for this project.
+// Otherwise, another project could take the namespace back with the content of this one.
+//
+// It adds the annotation to a namespace from before 0.12.0, because the state forgets the action
+// that created it. Such a cloud has worked without that write, so it fails for a denial only if
+// another project could still claim the namespace.
+func (c *clusterConnection) noteOwner(
 	ctx context.Context, view *fsm.View, n *core.Namespace, project string,
 ) (*core.Namespace, error) {
-	named, found := n.Annotations[annotationCreatedFor]
-	mayBeOthers := named != "" && named != project
-	if !found {
-		mayBeOthers = n.Annotations[annotationCreatedBy] == view.Meta().GetClusterId() &&
-			!isCreatedFor(view, project, n)
+	owner := ""
+	if isCreatedFor(view, project, n) {
+		owner = project
 	}
-	if !mayBeOthers {
+	named, found := n.Annotations[annotationCreatedFor]
+	isOurs := n.Annotations[annotationCreatedBy] == view.Meta().GetClusterId()
+	if named == owner && (found || !isOurs) {
 		return n, nil
 	}
-	emptied := map[string]any{annotationCreatedFor: ""}
-	return c.patchNamespace(ctx, n, certificate.FieldManager, map[string]any{"annotations": emptied})
+	annotations := map[string]any{annotationCreatedFor: owner}
+	changed, err := c.patchNamespace(ctx, n, certificate.FieldManager, map[string]any{"annotations": annotations})
+	if isDenial(err) && !isCreatedForAnother(view, project, n) {
+		return n, nil
+	}
+	return changed, err
+}
+
+func isCreatedForAnother(view *fsm.View, project string, n *core.Namespace) bool {
+	for p := range view.Projects() {
+		if name := p.GetMetadata().GetName(); name != project && isCreatedFor(view, name, n) {
+			return true
+		}
+	}
+	return false
 }

@@ -169,9 +169,10 @@ func testOldNamespaceIsDisowned(t *testing.T, s *scene) {
 	s.awaitUp("c")
 	s.setCreatedFor("null") // An earlier version created it.
 	s.update()
-	require.NotContains(t, s.requireNamespace().Annotations, annotationCreatedFor)
+	require.Equal(t, s.row("c", 0).GetProject(), s.requireNamespace().Annotations[annotationCreatedFor])
 	s.terminateKeeping("c")
 	s.awaitTerminated("c")
+	s.setCreatedFor("null")
 	s.useInOtherProject()
 	s.instantiate("c")
 	s.requireWithheld()

@@ -20,6 +20,9 @@ import (
 // A certificate cannot be revoked, so a role binding that a user has created for herself would keep
 // her kubeconfig working in a namespace that outlives the cloud.
 
+// maxUsers is the most users that a cloud can have had at one time.
+const maxUsers = 65
+
 // cloudSubjects recognizes the names by which Kubernetes knows a cloud's users. Each contains a
 // hash of the cloud, so no subject of another party matches.
 type cloudSubjects struct {
@@ -39,7 +42,7 @@ func subjectsOf(view *fsm.View, row *fsmpb.Certificate) cloudSubjects {
 	// The state forgets the numbers of replaced keys, but an action takes them right after its
 	// revision: at most one for the cloud, and one for each user.
 	for _, a := range cloud.GetActions() {
-		for i := range uint64(len(s.users) + 1) {
+		for i := range uint64(maxUsers + 1) {
 			s.generations = append(s.generations, a.GetRevision()+1+i)
 		}
 	}

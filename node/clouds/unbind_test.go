@@ -68,6 +68,9 @@ func testUsersAreUnbound(t *testing.T, s *scene) {
 	known := subjectsOf(s.View(), s.row("c", 0))
 	known.users = []string{long}
 	require.True(t, known.contains(userSubject(known.owner.CommonName(long))), "a long name is cut off")
+	former := known.owner
+	former.Generation = cloudOf(s.View(), s.row("c", 0)).GetActions()[0].GetRevision() + maxUsers
+	require.True(t, known.contains(userSubject(former.CommonName("left"))), "the cloud may have had more users")
 	user := s.user("c", 0)
 	s.terminate("c")
 	s.awaitTerminated("c")
