@@ -17,7 +17,8 @@ func TestTerminatingCloudCanStillKeepItsNamespace(t *testing.T) {
 	r.ok(&fsmpb.ActOnCloud{Project: "p", Cloud: "c", Action: terminate, KeepNamespace: true})
 	lost := r.View().KubernetesCluster("cp", "lost")
 	require.True(t, IsKept(lost, "ns", generation))
-	require.False(t, IsKept(lost, "ns", r.View().Meta().GetGeneration()+generationStep), "a later namespace of that name")
+	next := r.View().Meta().GetGeneration() + generationStep
+	require.False(t, IsKept(lost, "ns", next), "a later namespace of that name")
 	require.False(t, IsKept(r.View().KubernetesCluster("cp", "k"), "ns", generation), "it is already deleted there")
 }
 

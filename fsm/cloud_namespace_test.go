@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -41,13 +42,14 @@ func actionBy(choice fsmpb.NamespaceChoice, action fsmpb.ActOnCloud_Action, adop
 }
 
 // granted returns the names of the clusters in which the cloud p/c has a grant.
-func (r *replica) granted() (names string) {
+func (r *replica) granted() string {
+	var names strings.Builder
 	for _, cluster := range []string{"k", "l"} {
 		if HasNamespaceGrant(r.View().Cloud("p", "c"), "cp", cluster) {
-			names += cluster
+			names.WriteString(cluster)
 		}
 	}
-	return names
+	return names.String()
 }
 
 func TestOnlyAnAdoptionGrantsANamespaceThatALimitedCallerChose(t *testing.T) {

@@ -28,7 +28,7 @@ func Undecided(pools []string, refused wire.RestoreWord) string {
 		command += " --without-chain-check"
 	}
 	return fmt.Sprintf(
-		`the fee recipient of pool %s is disputed: compare the addresses in keysteward restore status. Then run "%s --keep-fee-recipients" for those from before the restore, or "%[2]s --revert-fee-recipients" for the backup's. To choose for one pool, apply its file first`,
+		"the fee recipient of pool %s is disputed: compare the addresses in keysteward restore status. Then run \"%s --keep-fee-recipients\" for those from before the restore, or \"%[2]s --revert-fee-recipients\" for the backup's. To choose for one pool, apply its file first",
 		names,
 		command,
 	)

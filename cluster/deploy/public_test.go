@@ -82,7 +82,7 @@ func TestUnusablePublicValuesAreRejected(t *testing.T) {
 		`httpRoute={"enabled":true,"parentRefs":[{"name":"g"}]}`:            "must name the HTTPS listener of g",
 		`httpRoute.enabled=true`:                                            "needs httpRoute.parentRefs",
 		`httpRoute={"enabled":true,"parentRefs":[{"name":"g","port":443}]}`: "httpRoute.enabled needs a host name",
-		`httpRoute={"enabled":true,"parentRefs":[{"name":"g","port":443}],"hostnames":["a.test:443"]}`: "without https:// or port",
+		`httpRoute={"enabled":true,"parentRefs":[{"name":"g","port":1}],"hostnames":["a:443"]}`: "https:// or port",
 		`service.publicPort=8200`:                       "the API already uses port 8200",
 		`pods=[],allowedNamespaces=["a"]`:               "allowedNamespaces needs pods",
 		`pods=[],leaderService={"type":"LoadBalancer"}`: "leaderService needs pods",

@@ -53,7 +53,7 @@ func testUsersAreUnbound(t *testing.T, s *scene) {
 	s.act("c", fsmpb.ActOnCloud_ACTION_ROTATE_KEY)
 	s.awaitUp("c")
 	account := AccountName(s.View(), s.userRow("bob"))
-	ours := append(beforeRotation, s.subjectOf("bob"), accountSubject(AccountNamespace, account),
+	ours := append(slices.Clone(beforeRotation), s.subjectOf("bob"), accountSubject(AccountNamespace, account),
 		userSubject("system:serviceaccount:"+AccountNamespace+":"+account))
 	neighbor := ownerOf(s.View(), s.row("c", 0))
 	neighbor.Cloud = "neighbor"

@@ -26,7 +26,8 @@ func TestNodeIsKilledWhileConvertingTermAndVote(t *testing.T) {
 	require.NoError(t, l.StartNodes(t.Context()))
 	require.NoError(t, l.InitSeed(t.Context()))
 	before := idsIn(l.awaitVoters(t, 3))
-	for _, point := range []failpoint.Name{datadir.PointStableMissing, datadir.PointStableUncounted, datadir.PointStableCounts} {
+	points := []failpoint.Name{datadir.PointStableMissing, datadir.PointStableUncounted, datadir.PointStableCounts}
+	for _, point := range points {
 		l.stopNode(t, 1, syscall.SIGKILL)
 		data := l.DataDir(1)
 		require.NoError(t, errors.Join(os.Remove(filepath.Join(data, "format")),
