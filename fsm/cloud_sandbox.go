@@ -15,14 +15,14 @@ type CloudSandbox struct{ store *store }
 func (v *View) CloudSandbox() *CloudSandbox {
 	s := newStore()
 	txn := s.db.Txn(true)
-	copyRows(txn, v, tableMeta)
-	copyRows(txn, v, tableObjects)
-	copyRows(txn, v, tableCertificates)
+	fillTable(txn, v, tableMeta)
+	fillTable(txn, v, tableObjects)
+	fillTable(txn, v, tableCertificates)
 	txn.Commit()
 	return &CloudSandbox{store: s}
 }
 
-func copyRows[T proto.Message](to *memdb.Txn, from *View, t table[T]) {
+func fillTable[T proto.Message](to *memdb.Txn, from *View, t table[T]) {
 	for row := range rowsFrom(from.txn, t, nil) {
 		mustInsert(to, t, proto.CloneOf(row))
 	}

@@ -83,8 +83,8 @@ type signingTxn struct{ *entryTxn }
 //
 //   - Objects: object, cloud and putObject, and for the seal storeReencryptedProvider.
 //   - To restores, the steps of a cloud's life: nextGeneration, beginGeneration, terminate,
-//     appendAction, updateCloudState, certificateRowsOf, removeRow, keepNamespace and
-//     suspendIdentities.
+//     appendAction, updateCloudState, certificateRowsOf, removeRow, keepNamespace,
+//     dropDeletionOrders and suspendIdentities.
 type cloudTxn struct{ *entryTxn }
 
 // restoreTxn uploads, applies and confirms the restore of a backup. It calls most other subjects,
