@@ -26,8 +26,8 @@ func TestNodeIsKilledWhileConvertingTermAndVote(t *testing.T) {
 	require.NoError(t, l.StartNodes(t.Context()))
 	require.NoError(t, l.InitSeed(t.Context()))
 	before := idsIn(l.awaitVoters(t, 3))
-	points := []failpoint.Name{datadir.PointStableMissing, datadir.PointStableUncounted, datadir.PointStableCounts}
-	for _, point := range points {
+	steps := []failpoint.Name{datadir.PointStableMissing, datadir.PointStableUncounted, datadir.PointStableCounts}
+	for _, point := range steps {
 		l.stopNode(t, 1, syscall.SIGKILL)
 		data := l.DataDir(1)
 		require.NoError(t, errors.Join(os.Remove(filepath.Join(data, "format")),
