@@ -70,7 +70,7 @@ func (d *Dialog) offerToKeep(k *fsmpb.LogicalCloud, left string) {
 		},
 		{
 			Value: choiceConfirmed, Label: "Delete namespace " + k.GetNamespace(), Disabled: k.GetKeepNamespace(),
-			Text: "This happens only if Keysteward created the namespace, and nobody has asked to keep it.",
+			Text: "This happens only if Keysteward created the namespace, and no operator has asked to keep it.",
 		},
 	}
 	d.Danger.Optional = true

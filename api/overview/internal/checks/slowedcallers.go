@@ -35,7 +35,7 @@ func slowedCallerItems(f *facts.Facts) (items []Item) {
 			Command: "keysteward get events",
 		}
 		if id := s.TokenID(); id != "" {
-			it.Action = "If somebody misuses the token " + id + ", revoke it. " + it.Action
+			it.Action = "If the token " + id + " is misused, revoke it. " + it.Action
 		}
 		items = append(items, it)
 	}
