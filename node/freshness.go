@@ -102,11 +102,6 @@ func (f *Freshness) learnProgress(ctx context.Context) error {
 	defer cancel()
 	queriedAt := time.Now()
 	answer, err := f.queryLeader(ctx, freshnessQuestion{})
-	if errors.Is(err, errOlderLeader) && f.node.CaughtUp().OK {
-		// During an upgrade, an older leader cannot answer the query. The best available proof is
-		// then that this node has caught up once and can reach the leader.
-		err = nil
-	}
 	if err != nil {
 		return err
 	}
@@ -136,10 +131,7 @@ const (
 	maxFreshnessBody = 1 << 20
 )
 
-var (
-	errNoLeader    = errors.New("no leader is known")
-	errOlderLeader = errors.New("the leader has version 0.5.0 or older")
-)
+var errNoLeader = errors.New("no leader is known")
 
 // freshnessQuestion asks for the leader's applied index. If TokenHash is set, it also asks for the
 // access token with that hash.
@@ -171,8 +163,6 @@ func (f *Freshness) LeadersToken(ctx context.Context, hash [sha256.Size]byte) (*
 		switch {
 		case err == nil:
 			return answer.token()
-		case errors.Is(err, errOlderLeader) && f.Current():
-			return f.node.View().TokenBySHA256(hash), nil
 		case errors.Is(err, errNoLeader), ctx.Err() != nil:
 			return nil, err
 		}
@@ -224,8 +214,6 @@ func (f *Freshness) post(ctx context.Context, address string, q freshnessQuestio
 	switch {
 	case err != nil:
 		return answer, err
-	case response.StatusCode == http.StatusNotFound:
-		return answer, errOlderLeader
 	case response.StatusCode != http.StatusOK:
 		return answer, fmt.Errorf("ask the leader at %s: %s", address, bytes.TrimSpace(body))
 	}

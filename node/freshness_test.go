@@ -18,7 +18,7 @@ import (
 func (m *member) freshness(path string) *Freshness {
 	f := NewFreshness(m.Node)
 	mux := http.NewServeMux()
-	mux.Handle(path, f)
+	mux.Handle(FreshnessPath, f)
 	server := &http.Server{Handler: mux}
 	var running sync.WaitGroup
 	running.Go(func() { _ = server.Serve(f.node.link.PeerListener()) })
@@ -32,10 +32,10 @@ func (m *member) freshness(path string) *Freshness {
 }
 
 // current waits until all members know that their state is current.
-func (c *testCluster) current(path string) map[*member]*Freshness {
+func (c *testCluster) current() map[*member]*Freshness {
 	all := make(map[*member]*Freshness)
 	for _, m := range c.members {
-		all[m] = m.freshness(path)
+		all[m] = m.freshness(FreshnessPath)
 	}
 	for _, f := range all {
 		eventually(c.t, "the state is current", f.wasCurrent.Load)
@@ -47,7 +47,7 @@ func TestQuorumStaysCurrentThroughAnElection(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)
-		all := c.current(FreshnessPath)
+		all := c.current()
 		old := c.leader()
 		c.isolate(old, true)
 		others := c.others(old)
@@ -63,7 +63,7 @@ func TestLeaderContactDoesNotMakeANodeCurrent(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)
-		all := c.current(FreshnessPath)
+		all := c.current()
 		m := c.others(c.leader())[0]
 		requireCurrentOnlyWith := func(f *Freshness, id string) {
 			for began := time.Now(); f.learnProgress(t.Context()) != nil; <-time.After(time.Millisecond) {
@@ -91,7 +91,7 @@ func TestLeadersTokenIsKnownAtOnce(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)
-		all := c.current(FreshnessPath)
+		all := c.current()
 		hash := sha256.Sum256([]byte("secret"))
 		create := &fsmpb.CreateToken{Token: &fsmpb.Token{
 			Id: hex.EncodeToString(hash[:8]), Name: "new", Role: "viewer", Sha256: hash[:],
@@ -113,13 +113,9 @@ func TestLeadersTokenIsKnownAtOnce(t *testing.T) {
 	})
 }
 
-func TestNodeIsCurrentWithAnOlderOrSealedLeader(t *testing.T) {
+func TestNodeIsCurrentWithASealedLeader(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
-		for _, f := range newCluster(t, 3).current("/not-served") {
-			_, err := f.LeadersToken(t.Context(), sha256.Sum256(nil))
-			require.NoError(t, err)
-		}
-		newCluster(t, 3, func(m *member) { m.sealer.seal("no key") }).current(FreshnessPath)
+		newCluster(t, 3, func(m *member) { m.sealer.seal("no key") }).current()
 	})
 }

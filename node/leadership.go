@@ -23,7 +23,8 @@ var errNoSessionNumber = errors.New("expected a session number")
 // After an election, the node takes these steps:
 //
 //  1. It applies all earlier log entries, and waits until it may lead ([Node.awaitEligible]).
-//  2. It commits a BeginSession command. The term of that entry is the session's number.
+//  2. It commits a BeginSession command. The term of that entry is the session's number. Below
+//     the floor (floor.go), it then raises the feature level.
 //  3. It runs the session until leadership ends. If a backup is restored before that, it ends the
 //     session and returns to step 2.
 //
@@ -119,7 +120,8 @@ func (n *Node) startLeadership(ctx context.Context) (end func()) {
 
 // runLeadership waits until the node may lead, and runs its sessions.
 func (n *Node) runLeadership(ctx context.Context) error {
-	if err := n.awaitEligible(ctx); err != nil {
+	level, err := n.awaitEligible(ctx)
+	if err != nil {
 		return err
 	}
 	n.leaderships.Add(1)
@@ -133,7 +135,7 @@ func (n *Node) runLeadership(ctx context.Context) error {
 		// followers would learn of the commit up to 80 ms later.
 		_ = n.raft.Barrier(n.cfg.CommitTimeout).Error()
 		n.log.Info("leadership session started", "session", term, "node", n.ID())
-		n.runSession(ctx, term)
+		n.runSession(ctx, term, level)
 		if ctx.Err() == nil {
 			n.log.Warn("restarting leadership session after restore",
 				"restore", n.View().Meta().GetRestore().GetNumber())
@@ -147,7 +149,7 @@ func (n *Node) runLeadership(ctx context.Context) error {
 // session because it invalidates decisions that were based on the old state. runSession returns
 // only when the session accepts no more proposals, so its proposals precede the next session in the
 // log.
-func (n *Node) runSession(ctx context.Context, term uint64) {
+func (n *Node) runSession(ctx context.Context, term uint64, level uint32) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	replaced := n.View().WatchReplaced()
@@ -164,7 +166,7 @@ func (n *Node) runSession(ctx context.Context, term uint64) {
 			n.fail(fmt.Errorf("%w: %s", errStuck, n.activeControllers()))
 		}
 	})
-	newSession(n, term).run(ctx)
+	newSession(n, term).run(ctx, level)
 }
 
 // beginSession commits the log entry that begins a session. It returns the session's number, which

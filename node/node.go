@@ -49,6 +49,9 @@ type Node struct {
 	// toldRemovedAt is when a leader last answered that this node is no longer a member.
 	toldRemovedAt atomic.Pointer[time.Time]
 
+	// chooseLevel is nil until [Node.EnforceFloor] is called.
+	chooseLevel atomic.Pointer[LevelChooser]
+
 	controllers []Controller
 	// controllerDone maps the name of each running controller to a channel that is closed when it
 	// stops.
@@ -245,12 +248,6 @@ type raftHost struct{ node *Node }
 func (h raftHost) MayStand() bool {
 	_, eligible := h.node.mayLead()
 	return eligible
-}
-
-// IsUnsealed implements consensus.Host.
-func (h raftHost) IsUnsealed(member raft.Server) bool {
-	report, _ := h.node.lastReportOf(string(member.ID))
-	return !report.Sealed
 }
 
 // LeaderFoundDown implements consensus.Host.

@@ -84,8 +84,8 @@ func serveInRounds(ctx context.Context, queue <-chan chan error, round func() er
 
 // serveReaders answers linearizable reads until the context ends. For each batch of reads, it
 // verifies that this node still leads by asking the voters for their terms. If no majority confirms
-// the term, it falls back to committing a Raft barrier. That happens when members run an older
-// version, report another term, or answer too late.
+// the term, it falls back to committing a Raft barrier. That happens when members report
+// another term, or answer too late.
 func (s *Session) serveReaders(ctx context.Context) {
 	reads := s.node.raft.NewReadIndex(s.term)
 	defer reads.Close()

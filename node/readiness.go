@@ -22,6 +22,9 @@ func (n *Node) Checks() []Check {
 		n.diskCheck(),
 		n.WritesCommit(),
 	}
+	if err := n.BelowFloor(); err != nil {
+		checks = append(checks, Check{Name: FloorCheck, Detail: err.Error()})
+	}
 	if n.cfg.Network != nil {
 		checks = append(checks, n.networkCheck())
 	}
@@ -74,6 +77,10 @@ func (n *Node) leaderDetail(s Status) string {
 		return s.ElectedID + " was elected but has no leadership session yet"
 	}
 	reason, ok := n.mayLead()
+	if ok && n.BelowFloor() != nil {
+		reason = ErrBelowFloor.Error()
+		ok = false
+	}
 	return fmt.Sprintf("%s was elected but has no leadership session: %s", s.ElectedID, pick(ok, "starting", reason))
 }
 

@@ -154,9 +154,9 @@ func (s *stoppedNode) quarantineAll(term uint64, r Recovery) (index uint64, err 
 		recovery:     r,
 	}
 	a.apply(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: s.inspection.NodeID}))
-	// Raise the feature level only as far as a restore needs. Any further raise is left to the
-	// server, which knows --max-feature-level.
-	a.apply(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.RestoreLevel}))
+	// Raise the feature level to the floor first, so that the restore takes all the precautions of
+	// that level. Any further raise is left to the server, which knows --max-feature-level.
+	a.apply(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: MinFeatureLevel}))
 	sequence := uint32(0)
 	for part := range slices.Chunk(state.Bytes(), fsm.MaxStagePart) {
 		a.apply(fsmpb.NewCommand(&fsmpb.StageRestore{RestoreId: id, Sequence: sequence, Data: part}))

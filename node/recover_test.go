@@ -76,7 +76,7 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 		kept.cfg.DataDir = done.Copy
 		require.Equal(t, found.LastIndex, kept.inspect().LastIndex, "the copy is what there was")
 		again := left.inspect()
-		require.Equal(t, max(found.View.Meta().GetFeatureLevel(), fsm.RestoreLevel),
+		require.Equal(t, max(found.View.Meta().GetFeatureLevel(), MinFeatureLevel),
 			again.View.Meta().GetFeatureLevel())
 		require.WithinDuration(t, time.Now(), found.LastAt, time.Hour)
 		require.Equal(t, found.LastAt.UnixMilli(), again.View.Meta().GetRestore().GetMadeWallMs(),

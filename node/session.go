@@ -72,11 +72,15 @@ func (s *Session) WithoutLeader() (from, to time.Time) {
 
 // run keeps the session open until the context ends, and waits for its proposals and reads. It does
 // not wait for the controllers, because a controller that is blocked on a disk or an external
-// service must not delay the next session.
-func (s *Session) run(ctx context.Context) {
+// service must not delay the next session. It first raises the feature level to the given one.
+func (s *Session) run(ctx context.Context, level uint32) {
 	s.done = ctx.Done()
 	var workers sync.WaitGroup
+	defer workers.Wait()
 	workers.Go(func() { s.coalesce(ctx) })
+	if !s.reachLevel(ctx, level) {
+		return
+	}
 	workers.Go(func() { s.serveReaders(ctx) })
 	workers.Go(func() { serveInRounds(ctx, s.barriers, s.barrier) })
 	workers.Go(func() { s.tick(ctx) })
@@ -88,5 +92,4 @@ func (s *Session) run(ctx context.Context) {
 	<-ctx.Done()
 	s.node.session.CompareAndSwap(s, nil)
 	s.node.noteLeader()
-	workers.Wait()
 }

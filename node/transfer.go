@@ -27,20 +27,24 @@ func (n *Node) mayLead() (reason string, ok bool) {
 // maxTransferPause is the longest time between two leadership transfers, in heartbeat timeouts.
 const maxTransferPause = 8
 
-// awaitEligible blocks a newly elected leader until [Node.mayLead] allows it to work. Meanwhile it
-// tries to transfer leadership to another voter. The attempts back off, because nodes that are all
-// sealed would otherwise pass leadership around in a tight loop.
-func (n *Node) awaitEligible(ctx context.Context) error {
+// awaitEligible blocks a newly elected leader until [Node.levelToBeginWith] allows it to work, and
+// returns that level. Meanwhile it tries to transfer leadership to another voter. The attempts back
+// off, because nodes that are all sealed would otherwise pass leadership around in a tight loop.
+func (n *Node) awaitEligible(ctx context.Context) (uint32, error) {
 	err := n.retryUntilCommitted(ctx, "barrier", func() error { return n.raft.Barrier(n.cfg.CommitTimeout).Error() })
 	if err != nil {
-		return err
+		return 0, err
 	}
 	for logged := ""; ; {
-		reason, ok := n.mayLead()
-		if ok {
+		level, obstacle := n.levelToBeginWith(ctx)
+		if obstacle == nil {
 			n.transfers = 0
-			return nil
+			return level, nil
 		}
+		if ctx.Err() != nil {
+			return 0, ctx.Err()
+		}
+		reason := obstacle.Error()
 		if reason != logged {
 			n.log.Warn("not eligible to lead: transferring leadership", "reason", reason)
 			logged = reason
@@ -51,7 +55,7 @@ func (n *Node) awaitEligible(ctx context.Context) error {
 			}
 		}
 		if err := sleep.For(ctx, n.cfg.HeartbeatTimeout/2); err != nil {
-			return err
+			return 0, err
 		}
 	}
 }
@@ -131,6 +135,9 @@ func (n *Node) fitnessOf(s raft.Server) fitness {
 	case !polled:
 		return fitnessUnknown
 	case h.Sealed, h.DiskHangs:
+		return unableToLead
+	case h.FeatureLevel > MinFeatureLevel && n.isBelowFloor(n.View()):
+		// This member has the floor too. Two such members must not pass leadership back and forth.
 		return unableToLead
 	case h.Unfit, h.LowDisk, h.silent:
 		return unfitToLead

@@ -164,9 +164,26 @@ func (c *Call) answer() error {
 	return a.send(c)
 }
 
+// checkFloor refuses all routes that use the state while this node is below the lowest feature
+// level. It precedes authentication, which may need an answer that an older leader cannot give. The
+// problem's type makes clients try another node.
+func (c *Call) checkFloor() error {
+	check := c.server.cfg.BelowFloor
+	if check == nil || c.route.servedBy == WithoutState {
+		return nil
+	}
+	if err := check(); err != nil {
+		return problem.New(problem.NoLeader, "%s", err)
+	}
+	return nil
+}
+
 // serve runs the checks and then the handler. Every request to a route goes through it.
 func (c *Call) serve() error {
 	r := c.route
+	if err := c.checkFloor(); err != nil {
+		return err
+	}
 	admittedAsLeader := c.Node().Leads()
 	caller, err := c.admit(r)
 	if err != nil {

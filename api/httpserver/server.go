@@ -35,6 +35,8 @@ type Config struct {
 	Sealed func() (reason string, sealed bool)
 	// WrongNetwork works like [node.Node.WrongNetwork]. It can be nil.
 	WrongNetwork func() error
+	// BelowFloor works like [node.Node.BelowFloor]. It can be nil.
+	BelowFloor func() error
 	// MaxHeld is how many requests may wait for a state change (?wait) at one time. 0 means
 	// [DefaultMaxHeld].
 	MaxHeld int

@@ -49,6 +49,11 @@ func (s *Server) handle(
 }
 
 func (s *Server) authenticate(r *http.Request) (access.Holder, error) {
+	if check := s.cfg.BelowFloor; check != nil {
+		if err := check(); err != nil {
+			return access.Holder{}, fmt.Errorf("%w: %w", signer.ErrUnavailable, err)
+		}
+	}
 	holder, err := s.authenticateByCurrentState(r)
 	if err != nil && hasCredentials(r) && !errors.Is(err, access.ErrUnknownToken) {
 		// If this node's clock is wrong, report that instead, because a valid credential can then

@@ -72,6 +72,9 @@ type Signer interface {
 
 // Config configures a [Server].
 type Config struct {
+	// BelowFloor works like BelowFloor of package node. It can be nil.
+	BelowFloor func() error
+
 	Signer Signer
 	// Holders authenticates callers.
 	Holders *access.Holders

@@ -124,6 +124,7 @@ func start(tb testing.TB, n int, serve func(*httptest.Server)) *Cluster {
 		polls: map[string]int{},
 		state: apitest.NewState(nodeName(0), ClusterID, wallMs),
 	}
+	c.state.RaiseFeatureLevel()
 	c.sealer = apitest.Sealer{
 		Seed:    seed,
 		Propose: func(_ context.Context, cmd *fsmpb.Command) (any, error) { return c.state.Apply(cmd) },

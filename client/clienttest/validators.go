@@ -25,7 +25,7 @@ func (c *Cluster) Key(n uint64) *validator.SecretKey {
 	return key
 }
 
-// RaiseFeatureLevel enables all commands, as in a cluster whose members all run this version.
+// RaiseFeatureLevel changes nothing, because the cluster begins at the highest feature level.
 func (c *Cluster) RaiseFeatureLevel() { c.state.RaiseFeatureLevel() }
 
 // SeedFingerprint returns the fingerprint of the cluster's seed. It is empty if there is no seed.

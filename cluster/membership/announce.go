@@ -11,7 +11,6 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -192,9 +191,6 @@ func (p *peerProtocol) recordMember(ctx context.Context, a announcement) error {
 		if member.ID != a.ID {
 			continue
 		}
-		if err := p.raiseFirstLevel(ctx, a.ID); err != nil {
-			return err
-		}
 		_, err := p.node.Propose(ctx, &fsmpb.Command{
 			Caller: &fsmpb.Caller{Name: a.ID, Role: "member"},
 			Body:   fsmpb.BodyOf(&fsmpb.SetMember{Member: a.proto()}),
@@ -205,35 +201,6 @@ func (p *peerProtocol) recordMember(ctx context.Context, a announcement) error {
 		return nil
 	}
 	return fmt.Errorf("record %q: %w", a.ID, errNotMember)
-}
-
-// firstLevelWait limits how long a new cluster waits for an initial member that has not reported
-// its feature level. The cluster is not ready in the meantime.
-const firstLevelWait = 30 * time.Second
-
-var errLevelUnknown = errors.New("has not reported its feature level")
-
-// raiseFirstLevel raises the feature level of a new cluster before the first announcement of the
-// member with this ID is recorded. Members can report ready as soon as their leader's announcement
-// is recorded. If the level were raised afterwards, a new cluster would look ready while it still
-// refuses most commands.
-func (p *peerProtocol) raiseFirstLevel(ctx context.Context, id string) error {
-	view := p.node.View()
-	if view.Meta().GetFeatureLevel() > 0 || view.Member(id) != nil {
-		return nil
-	}
-	p.queryAll(ctx)
-	status := p.node.Status()
-	if !status.IsLeader {
-		return node.ErrNotLeader
-	}
-	for _, peer := range status.Peers {
-		neverAnswered := peer.ID != status.NodeID && peer.Lag < 0
-		if neverAnswered && time.Since(p.firstLevelWaitStart()) < firstLevelWait {
-			return fmt.Errorf("%s %w", peer.ID, errLevelUnknown)
-		}
-	}
-	return p.raiseFeatureLevel(ctx, status)
 }
 
 func (p *peerProtocol) announce(ctx context.Context, address string, a announcement) error {

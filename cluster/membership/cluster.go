@@ -33,7 +33,7 @@ type Config struct {
 	// bootstrap, and accepts an invitation even if it is one of the Founders.
 	Invited bool
 	// MaxFeatureLevel limits the level to which this node raises the cluster while it leads. 0
-	// means no limit.
+	// means no limit. It cannot hold the cluster below [node.MinFeatureLevel].
 	MaxFeatureLevel uint32
 	// Scale provides the desired number of replicas. It is nil if that number is not managed.
 	Scale Scale
@@ -72,12 +72,15 @@ type Cluster struct {
 	protocol *peerProtocol
 }
 
-// New returns the membership of an open node. Nothing happens before [Cluster.Run] is called.
+// New returns the membership of an open node, which from now on does not work below
+// [node.MinFeatureLevel]. Nothing else happens before [Cluster.Run] is called.
 func New(cfg Config) *Cluster {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Cluster{cfg: cfg, protocol: newPeerProtocol(cfg)}
+	p := newPeerProtocol(cfg)
+	cfg.Node.EnforceFloor(p.chooseLevel)
+	return &Cluster{cfg: cfg, protocol: p}
 }
 
 // Run answers requests from other members, and bootstraps or joins the cluster. While this node is
@@ -93,6 +96,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	g.Go(func() error { return keepAnnounced(groupCtx, cfg, p) })
 	g.Go(func() error { return queryMembers(groupCtx, p) })
 	g.Go(func() error { return checkMembers(groupCtx, p) })
+	g.Go(func() error { return replaceLeaderBelowFloor(groupCtx, p) })
 	if err := g.Wait(); err != nil && !errors.Is(err, ctx.Err()) {
 		return fmt.Errorf("cluster: %w", err)
 	}

@@ -11,7 +11,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/failpoint"
@@ -48,7 +47,7 @@ func checkMembers(ctx context.Context, p *peerProtocol) error {
 		if !status.IsLeader {
 			p.report.setDivergence("")
 		} else {
-			err := p.raiseFeatureLevel(ctx, status)
+			err := p.node.RaiseFeatureLevel(ctx, p.allowedLevel(status.Peers))
 			if err == nil && time.Since(c.last) >= checkpointInterval() {
 				err = p.compareHashes(ctx, status, c)
 			}
@@ -79,24 +78,14 @@ func commonFeatureLevel(members []node.Peer) uint32 {
 	return slices.MinFunc(members, byLevel).FeatureLevel
 }
 
-func (p *peerProtocol) raiseFeatureLevel(ctx context.Context, status node.Status) error {
-	level := commonFeatureLevel(status.Peers)
+// allowedLevel returns the highest feature level that all members support and that is not held
+// back by [Config.MaxFeatureLevel].
+func (p *peerProtocol) allowedLevel(members []node.Peer) uint32 {
+	level := commonFeatureLevel(members)
 	if p.maxLevel > 0 {
 		level = min(level, p.maxLevel)
 	}
-	current := p.node.View().Meta().GetFeatureLevel()
-	if level <= current {
-		return nil
-	}
-	_, err := p.node.Propose(ctx, &fsmpb.Command{
-		Caller: fsmpb.ControllerCaller("members"),
-		Body:   fsmpb.BodyOf(&fsmpb.RaiseFeatureLevel{Level: level}),
-	})
-	if err != nil {
-		return fmt.Errorf("raise the feature level to %d: %w", level, err)
-	}
-	p.log.Info("feature level raised", "level", level, "before", current)
-	return nil
+	return level
 }
 
 // hashComparison tracks the leader's periodic check that all members have the same state. The
@@ -120,7 +109,7 @@ type hashComparison struct {
 // different hash stops when it applies the new checkpoint, even if it is the leader.
 func (p *peerProtocol) compareHashes(ctx context.Context, status node.Status, c *hashComparison) error {
 	meta := p.node.View().Meta()
-	if meta.GetFeatureLevel() < fsm.RestoreLevel || meta.GetAppliedIndex() == c.idleIndex {
+	if meta.GetAppliedIndex() == c.idleIndex {
 		return nil
 	}
 	confirmed, undecided := majorityMark(meta.GetMark(), status.Peers)

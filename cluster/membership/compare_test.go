@@ -97,12 +97,12 @@ func TestNewClusterWaitsForASlowMembersLevel(t *testing.T) {
 		require.NoError(t, list[0].node.Bootstrap(servers))
 		list[0].start()
 		list[1].start()
-		for _, p := range list[:2] {
-			eventually(t, p.name+" announces itself", func() bool {
-				return len(apiURLsOf(p)) > 0 || p.journal.Has("has not reported its feature level")
+		eventually(t, "the elected node waits", func() bool {
+			return slices.ContainsFunc(list[:2], func(p *testNode) bool {
+				return p.journal.Has("has not reported its feature level")
 			})
-			require.Empty(t, apiURLsOf(p))
-		}
+		})
+		never(t, func() bool { return list[0].node.Leads() || list[1].node.Leads() }, firstLevelWait/10, checkInterval)
 		list[2].up()
 		eventually(t, "a member is recorded", func() bool { return len(apiURLsOf(list[0])) > 0 })
 		require.EqualValues(t, fsm.FeatureLevel, list[0].node.View().Meta().GetFeatureLevel())
@@ -168,23 +168,10 @@ func TestRunningHashCoversAllEntriesWhenIdle(t *testing.T) {
 // An unreachable member may have an old version.
 func TestFeatureLevelWaitsForAllMembers(t *testing.T) {
 	t.Parallel()
-	rafttest.Run(t, func(t *testing.T) {
-		list := testNodes(t, "n1", "n2", "n3")
-		for _, p := range list {
-			p.up()
-		}
-		lead := leader(t, list...)
-		status := lead.node.Status()
-		for i := range status.Peers {
-			status.Peers[i].FeatureLevel = fsm.FeatureLevel + 1
-		}
-		status.Peers[2].FeatureLevel = 0
-		before := lead.node.View().Meta().GetFeatureLevel()
-		require.NoError(t,
-			newPeerProtocol(Config{Node: lead.node, Link: lead.link}).raiseFeatureLevel(t.Context(), status))
-		require.GreaterOrEqual(t, lead.node.View().Meta().GetFeatureLevel(), before)
-		require.LessOrEqual(t, lead.node.View().Meta().GetFeatureLevel(), uint32(fsm.FeatureLevel))
-	})
+	members := []node.Peer{{FeatureLevel: 15}, {FeatureLevel: 14}, {FeatureLevel: 15}}
+	require.EqualValues(t, 14, new(peerProtocol).allowedLevel(members))
+	require.EqualValues(t, 13, (&peerProtocol{maxLevel: 13}).allowedLevel(members))
+	require.Zero(t, new(peerProtocol).allowedLevel(append(members, node.Peer{})))
 }
 
 func TestDivergedMembersWithoutMajorityAreNotReady(t *testing.T) {

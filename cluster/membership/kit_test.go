@@ -165,10 +165,10 @@ func (p *testNode) up() {
 	p.start()
 }
 
-func (p *testNode) start() {
+func (p *testNode) start(controllers ...node.Controller) {
 	p.t.Helper()
-	p.node.Start()
 	p.cluster = New(p.config())
+	p.node.Start(controllers...)
 	ctx, stop := context.WithCancel(context.Background())
 	p.stop = stop
 	p.done = make(chan error, 1)

@@ -47,19 +47,18 @@ type Identity struct {
 	// outcomes at that index.
 	Mark *fsmpb.Mark `json:"mark,omitempty"`
 	// Restore is the sequence number of the latest restore from a backup that the node has applied
-	// or heard of. Older versions omit it.
+	// or heard of.
 	Restore uint64 `json:"restore,omitempty"`
-	// Raft is the address that the node advertises. Older versions omit it.
+	// Raft is the address that the node advertises.
 	Raft string `json:"raft,omitempty"`
-	// Process tells two processes with the same ID apart. Older versions omit it.
+	// Process tells two processes with the same ID apart.
 	Process string `json:"process,omitempty"`
 	// Founders lists the initial members: it is the node's --peers list. The nodes in that list
 	// compare their lists before they bootstrap a cluster.
 	Founders string `json:"founders"`
-	// Objection says why a node without state refuses to bootstrap a cluster. Older versions omit
-	// it.
+	// Objection says why a node without state refuses to bootstrap a cluster.
 	Objection string `json:"objection,omitempty"`
-	// Reaches is [node.MemberReport.Reaches]. Older versions omit it.
+	// Reaches is [node.MemberReport.Reaches].
 	Reaches string `json:"reaches,omitempty"`
 }
 

@@ -16,8 +16,8 @@ const queriesPerConnection = 10
 
 // queryMembers periodically asks the other members for their status. Each node records each
 // member's applied index and health. Every node also learns from the answers whether it has missed
-// a restore from a backup. Followers cannot leave that check to the leader, which may run an older
-// version that lacks the check.
+// a restore from a backup. Followers cannot leave that check to the leader, which may have missed
+// the restore too.
 func queryMembers(ctx context.Context, p *peerProtocol) error {
 	defer p.queryClient.CloseIdleConnections()
 	for round := 1; ; round++ {

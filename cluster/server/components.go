@@ -314,6 +314,7 @@ func (o *options) addAPI(
 			Logger:         c.log,
 			ExitDomain:     o.signer.exitDomain(cfg.Validators),
 			View:           c.node.View,
+			BelowFloor:     c.node.BelowFloor,
 		})
 	}
 	return nil
@@ -330,6 +331,7 @@ func (o *options) apiConfig(c *components, callers access.Config) api.Config {
 			Members:         c.link.StreamTransport(),
 			ForwardToLeader: o.listen.forwardToLeader,
 			WrongNetwork:    c.node.WrongNetwork,
+			BelowFloor:      c.node.BelowFloor,
 			Logger:          c.log,
 			RequestLevel:    c.requestLevel,
 			Tracer:          c.tracing.Tracer(),

@@ -54,7 +54,18 @@ func (o *nodeOptions) bind(f *pflag.FlagSet) {
 	f.IntVar(&o.snapshotsKept, "snapshots-kept", node.DefaultSnapshotsKept, "number of snapshots to keep in --data-dir")
 	f.Uint32Var(&o.maxFeatureLevel, "max-feature-level", 0,
 		"highest feature level to which this node raises the cluster, so that an upgrade can be rolled back; "+
-			"set it on all members (0: no limit)")
+			"at least 13; set it on all members (0: no limit)")
+}
+
+func (o *nodeOptions) checkMaxFeatureLevel() error {
+	if o.maxFeatureLevel == 0 || o.maxFeatureLevel >= node.MinFeatureLevel {
+		return nil
+	}
+	return fmt.Errorf(
+		"--max-feature-level %d: this version does not work below level %d; set at least that or remove the flag, or stay with 0.11.0 while you need a way back to an earlier version",
+		o.maxFeatureLevel,
+		node.MinFeatureLevel,
+	)
 }
 
 func (o *nodeOptions) checkElections() error {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -139,7 +140,7 @@ func (o *options) check() error {
 		}
 	}
 	err := errors.Join(
-		o.checkTimes(),
+		o.checkRanges(),
 		o.callers.check(o.statefulSet.name),
 		o.signIn.check(),
 		o.quarantine.checkWitness(o.callers.kubernetes),
@@ -219,12 +220,12 @@ func (o *options) checkNumbers() error {
 	return nil
 }
 
-// checkTimes checks the duration flags whose valid range depends on other flags.
-func (o *options) checkTimes() error {
+// checkRanges checks the flags whose type allows more values than are valid.
+func (o *options) checkRanges() error {
 	if err := o.quarantine.checkTimes(o.deposits.network == networkCustom); err != nil {
 		return err
 	}
-	return o.node.checkElections()
+	return cmp.Or(o.node.checkElections(), o.node.checkMaxFeatureLevel())
 }
 
 // warnOfRiskyFlags logs a warning for flag values that are valid but probably a mistake.

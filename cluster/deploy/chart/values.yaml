@@ -76,8 +76,8 @@ maxKeysPerPod: 1000
 # Maximum validators of each pool whose exit is signed, submitted or requested within 24 hours. 0:
 # no limit. auto: on mainnet 10 for callers other than admins, and no limit on other networks.
 maxExitsPerDay: auto
-# Holds the feature level, so that an upgrade can be taken back (docs/operate/upgrades.md). 0: no
-# limit.
+# Holds the feature level, so that an upgrade can be taken back (docs/operate/upgrades.md). At
+# least 13, or 0 for no limit.
 maxFeatureLevel: 0
 # Requests per second and caller. 0: no limit.
 rateLimit: 500

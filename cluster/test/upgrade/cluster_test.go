@@ -25,7 +25,7 @@ import (
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
-// release is a version with whose data and members this one must be compatible.
+// release is a version whose data this one must open.
 type release struct {
 	commit string
 	level  int // its highest feature level
@@ -176,8 +176,16 @@ func (c *cluster) startChain() {
 	t.Cleanup(func() { require.NoError(t, c.chain.Close()) })
 }
 
-// start starts the nodes and returns when they are ready.
+// start starts the nodes that do not run yet, and returns when all are ready.
 func (c *cluster) start(env ...string) {
+	c.t.Helper()
+	c.configure()
+	require.NoError(c.t, c.nodes.Start(c.t.Context(), c.nodes.Chain(), c.nodes.Flags, env))
+	c.client = c.clientWith(c.nodes.AdminToken())
+}
+
+// configure sets the chain and the flags of the nodes that start from now on.
+func (c *cluster) configure() {
 	c.t.Helper()
 	passphrase := filepath.Join(c.dir, "passphrase")
 	if _, err := os.Stat(passphrase); err != nil {
@@ -189,8 +197,8 @@ func (c *cluster) start(env ...string) {
 		RPC: c.chain.RPC(), ChainID: c.chain.ChainID(), DepositContract: c.chain.DepositContract().Hex(),
 		ForkVersion: fmt.Sprintf("0x%x", devchain.ForkVersion), FundedAddress: c.nodes.FundedAddress().Hex(),
 	}
-	require.NoError(c.t, c.nodes.Start(c.t.Context(), chain, func(int) []string { return flags }, env))
-	c.client = c.clientWith(c.nodes.AdminToken())
+	c.nodes.UseChain(chain)
+	c.nodes.Flags = func(int) []string { return flags }
 }
 
 func (c *cluster) clientWith(tokenFile string) *client.Client {

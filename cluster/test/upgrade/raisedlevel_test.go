@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node"
 )
 
 // For a release with the present level, this tests only that its restore survives a crash of all
@@ -21,10 +22,11 @@ func TestLevelIsRaisedDuringARestore(t *testing.T) {
 		t.Helper()
 		c := openReleased(t, from, "n1", "n2", "n3")
 		c.startChain()
-		c.start(fmt.Sprint("KEYSTEWARD_MAX_FEATURE_LEVEL=", from.level))
+		held := max(from.level, node.MinFeatureLevel)
+		c.start(fmt.Sprint("KEYSTEWARD_MAX_FEATURE_LEVEL=", held))
 		empty, err := c.client.Cluster(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, from.level, empty.FeatureLevel)
+		require.Equal(t, held, empty.FeatureLevel)
 		c.must("restore", from.file(backupFile), "--replace-cluster", empty.ClusterID, "--yes")
 		for i := range members {
 			require.NoError(t, c.nodes.Signal(i, syscall.SIGKILL))

@@ -44,7 +44,8 @@ var (
 )
 
 // This version opens the data folders of three members of the released version, without losses. The
-// last one has a snapshot and the end of the log, the others have the whole log.
+// last one has a snapshot and the end of the log, the others have the whole log. Two members
+// work before the third returns.
 func TestReleasedFoldersOpen(t *testing.T) {
 	t.Parallel()
 	forEachRelease(t, func(t *testing.T, from release) {
@@ -54,6 +55,7 @@ func TestReleasedFoldersOpen(t *testing.T) {
 			c.requireJustifiedEpochs()
 		}
 		c.startChain()
+		c.startTwoOfThree()
 		c.start()
 		for _, api := range c.nodes.APIs() {
 			c.requireSameAnswers(api, readAnswers(t, from.file(answersFile)), runtimeValues,

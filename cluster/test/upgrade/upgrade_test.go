@@ -28,7 +28,6 @@ import (
 	"github.com/keysteward/keysteward/cluster/local"
 	"github.com/keysteward/keysteward/cluster/local/devchain"
 	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
@@ -76,7 +75,7 @@ type rolling struct {
 	client *client.Client
 	// refusals are the ends of the details that their audit records must have.
 	refusals []string
-	// pools is what the older version answered, if it has pools.
+	// pools is what the older version answered.
 	pools *poolAnswers
 }
 
@@ -209,73 +208,37 @@ func (r *rolling) makeNewVersionLead(old int) {
 	require.NoError(r.t, r.nodes.AwaitReady(ctx))
 }
 
-// requireErasureRefused requires a refusal that says why, because a member with the old version
-// could not apply the command.
-func (r *rolling) requireErasureRefused() {
-	r.t.Helper()
-	if r.older >= fsm.NetworkChangeLevel {
-		return
-	}
-	_, err := r.client.EraseKeys(r.t.Context(), []validator.PublicKey{{0x80}}, nil)
-	require.ErrorContains(r.t, err, "upgrade all members")
-}
-
-// requireAuditorRefused requires a refusal that says why, because a member with the old version
-// would not know the role.
-func (r *rolling) requireAuditorRefused() {
-	r.t.Helper()
-	if r.older >= fsm.NetworkChangeLevel {
-		return
-	}
-	grant := client.TokenGrant{Name: "eve", Role: wire.TokenRoleAuditor}
-	_, err := r.client.CreateToken(r.t.Context(), client.NewToken(), grant)
-	require.ErrorContains(r.t, err, "upgrade all members")
-}
-
 // A rolling upgrade under load: no request fails, no pod loses keys, no key gets two deposits, and
 // the feature level is raised when the last node has the new version.
 func TestRollingUpgradeFromReleasedVersion(t *testing.T) {
 	t.Parallel()
-	forEach(t, releasesToRun(), upgradeNodeByNode)
+	forEach(t, slices.DeleteFunc(slices.Clone(releasesToRun()), release.isBelowFloor), upgradeNodeByNode)
 }
 
 func upgradeNodeByNode(t *testing.T, from release) {
 	t.Helper()
 	r := newRolling(t, from)
-	const coded = "nothing-to-release pod=%s"
-	refusal := coded
-	if from.level < 2 {
-		refusal = "pod %s holds no keys and waits for none"
-	}
 	held, err := allocate(t.Context(), r.client, "holder", 3)
 	require.NoError(t, err)
-	require.Eventually(t, func() bool { // 0 until all members have announced theirs
-		r.older = r.level()
-		return r.older == from.level
-	}, patience, 50*time.Millisecond, "the older version does not raise its own level")
+	r.older = from.level
+	r.awaitLevel(r.older)
 	l := r.load(3)
-	if from.hasSigner() {
-		r.signUnderLoad(l)
-	}
-	if from.hasPools() {
-		r.createPools()
-	}
+	r.signUnderLoad(l)
+	r.createPools()
 	r.awaitAllocations(l)
 
 	r.nodes.Use(r.newer)
 	for i := members - 1; i >= 0; i-- { // as a StatefulSet does
 		require.Equal(t, r.older, r.level(), "%d nodes still have the old version", i+1)
-		r.causeRefusal(refusal)
+		r.causeRefusal()
 		r.requireRefusals()
 		r.usePools()
 		r.restart(i)
 		r.awaitAllocations(l)
 		if i == 1 {
 			r.makeNewVersionLead(0)
-			r.requireErasureRefused()
-			r.requireAuditorRefused()
 			r.usePools()
-			r.causeRefusal(refusal)
+			r.causeRefusal()
 			r.requireRefusals()
 			r.requireSameHash()
 			r.awaitAllocations(l)
@@ -289,10 +252,10 @@ func upgradeNodeByNode(t *testing.T, from release) {
 	}
 	require.Eventually(t, func() bool { return r.level() == fsm.FeatureLevel }, patience, 50*time.Millisecond,
 		"the feature level is not raised")
-	r.causeRefusal(coded)
+	r.causeRefusal()
 	r.awaitAllocations(l)
 	r.restart(0) // replays entries that only the new version supports
-	r.causeRefusal(coded)
+	r.causeRefusal()
 	r.awaitAllocations(l)
 	l.wait()
 	require.NoError(t, l.failed)
@@ -339,9 +302,6 @@ func (r *rolling) createPools() {
 func (r *rolling) usePools() {
 	t := r.t
 	t.Helper()
-	if r.pools == nil {
-		return
-	}
 	require.Equal(t, r.pools.offered, offer(t, r.client, firstBatch))
 	require.ElementsMatch(t, r.pools.shared, signWithSharedKey(t, r.nodes))
 
@@ -371,10 +331,8 @@ func (r *rolling) requireDefaultPool() {
 	require.NoError(r.t, err)
 	pools, err := r.client.Pools(r.t.Context())
 	require.NoError(r.t, err)
-	var earlier, names []string
-	if r.pools != nil {
-		earlier = []string{"customer", "shared"}
-	}
+	earlier := []string{"customer", "shared"}
+	var names []string
 	for _, pool := range pools[1:] {
 		names = append(names, pool.Name)
 	}
@@ -389,10 +347,10 @@ func (r *rolling) requireDefaultPool() {
 
 // causeRefusal sends a request that is refused twice. The second refusal gets no audit record of
 // its own; the next record counts it.
-func (r *rolling) causeRefusal(detail string) {
+func (r *rolling) causeRefusal() {
 	r.t.Helper()
 	pod := podWithoutKeys(len(r.refusals))
-	r.refusals = append(r.refusals, fmt.Sprintf(detail, "upgrade/"+pod))
+	r.refusals = append(r.refusals, "nothing-to-release pod=upgrade/"+pod)
 	for range 2 {
 		err := r.client.Release(r.t.Context(), client.ReleaseOptions{Namespace: "upgrade", Pod: pod, Fence: 1})
 		// nil after a lost answer

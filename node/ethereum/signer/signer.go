@@ -288,9 +288,9 @@ func (s *Signer) Stale() bool {
 	return silent < 0 || silent > staleAfter
 }
 
-// Ready returns an error if this node cannot sign because it is sealed, its disk hangs, its flags
-// name another network, it has missed a restore, it has a restore that is not confirmed yet, or it
-// was removed from the cluster.
+// Ready returns an error if this node cannot sign because it is sealed, its disk hangs, its feature
+// level is too low, its flags name another network, it has missed a restore, it has a restore that
+// is not confirmed yet, or it was removed from the cluster.
 func (s *Signer) Ready() error {
 	if reason, sealed := s.secrets.keys.Sealed(); sealed {
 		return fmt.Errorf("%w: this node is sealed: %s", ErrUnavailable, reason)
@@ -298,7 +298,7 @@ func (s *Signer) Ready() error {
 	if err := s.checkDisk(); err != nil {
 		return err
 	}
-	if err := s.node.WrongNetwork(); err != nil {
+	if err := cmp.Or(s.node.BelowFloor(), s.node.WrongNetwork()); err != nil {
 		return fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
 	return cmp.Or(s.checkRestore(), s.checkMember())

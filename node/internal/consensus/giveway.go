@@ -31,7 +31,7 @@ func (r *Raft) GiveWayIfDiskHangs(ctx context.Context) {
 		if r.waits.delay().perWrite() < timeout/2 {
 			continue
 		}
-		replaceable := r.abandonedTerm.Load() == term || r.oldMembersCanReplace(ctx, term)
+		replaceable := r.abandonedTerm.Load() == term
 		delay := r.waits.delay()
 		if !replaceable || delay.perWrite() < timeout/2 || r.State() != raft.Leader || r.CurrentTerm() != term {
 			continue

@@ -27,12 +27,13 @@ func (d *failureDetector) interceptPreVote(rpc raft.RPC, q *raft.RequestPreVoteR
 		respond(rpc, abandoned, true)
 		d.abandon(q.Term)
 		d.raft.noteAbandoned(q.Term)
-	case doubtAddress:
-		v := d.verdictFor(asker, q.Term)
-		respond(rpc, v, v != healthy)
-	case testWriteAddress:
-		d.raft.queueTestWrite(rpc)
 	default:
+		if !strings.Contains(string(q.Addr), ":") {
+			// This is no address, but the marker of a question that only other versions ask. They
+			// could mistake an answer of the library, which has no verdict.
+			respond(rpc, healthy, false)
+			return true
+		}
 		if d.allowsElectionBy(asker) {
 			d.noteRival(asker, position{q.LastLogTerm, q.LastLogIndex})
 			return false
@@ -123,7 +124,7 @@ func (d *failureDetector) noteRival(asker raft.ServerID, theirs position) {
 // crossed, both nodes would become candidates and split the vote. isOvertaken locks the mutex
 // itself.
 func (d *failureDetector) isOvertaken(q *raft.RequestPreVoteRequest, sent time.Time) bool {
-	if slices.Contains([]string{leaderDownAddress, abandonAddress, doubtAddress, testWriteAddress}, string(q.Addr)) {
+	if string(q.Addr) == leaderDownAddress || string(q.Addr) == abandonAddress {
 		return false
 	}
 	d.mu.Lock()

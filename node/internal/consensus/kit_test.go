@@ -33,7 +33,6 @@ func eventually(t *testing.T, what string, ok func() bool) {
 type willingHost struct{}
 
 func (willingHost) MayStand() bool                   { return true }
-func (willingHost) IsUnsealed(raft.Server) bool      { return true }
 func (willingHost) LeaderFoundDown()                 {}
 func (willingHost) ReplacesLateLeader()              {}
 func (willingHost) GaveWay(uint64, time.Duration)    {}

@@ -160,12 +160,10 @@ func (d *failureDetector) hasTurn(mayStand bool) bool {
 func (d *failureDetector) requestPreVote(ctx context.Context, voter raft.Server, q *raft.RequestPreVoteRequest) ballot {
 	ctx, cancel := context.WithTimeout(ctx, 2*d.timeout)
 	defer cancel()
-	a, answered := d.raft.send(ctx, voter, q)
+	a, _ := d.raft.send(ctx, voter, q)
 	b := ballot{verdict: healthy, granted: a.Granted}
 	if v, has := verdictIn(a); has {
 		b.verdict = v
-	} else if answered {
-		b.verdict = d.verdictOfOldMember(ctx, voter, q.Term-1, a.Granted)
 	}
 	b.at = time.Now()
 	return b

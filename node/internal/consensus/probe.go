@@ -182,15 +182,11 @@ func (d *failureDetector) connect(ctx context.Context, p *probeState) (net.Conn,
 	return conn, nil
 }
 
-// explainFailure finds out whether a connection has failed because the port refuses it, or because
-// the member's version does not support probes.
+// explainFailure finds out whether a connection has failed because the port refuses it.
 func (d *failureDetector) explainFailure(ctx context.Context, p *probeState, failure error) {
 	timedOut := errors.Is(failure, context.DeadlineExceeded) || errors.Is(failure, os.ErrDeadlineExceeded)
 	refused := !timedOut && d.raft.cfg.Link.Refuses(ctx, string(p.server.Address))
 	d.noteFailure(p, refused)
-	if !timedOut && !refused {
-		d.probeFirstRelease(ctx, p)
-	}
 }
 
 // probeOn probes until the connection fails.

@@ -48,9 +48,6 @@ type Config struct {
 type Host interface {
 	// MayStand reports whether this member could work as the leader.
 	MayStand() bool
-	// IsUnsealed reports whether another member could work as the leader, as far as this member
-	// knows.
-	IsUnsealed(member raft.Server) bool
 
 	// LeaderFoundDown is called when [Raft.LeaderIsDown] has become true.
 	LeaderFoundDown()
@@ -104,8 +101,6 @@ type Raft struct {
 	// signals such a message.
 	abandonedTerm atomic.Uint64
 	abandonSignal chan struct{}
-	// testWrites carries a leader's questions about this node's disk; see released.go.
-	testWrites chan raft.RPC
 }
 
 const (
@@ -124,7 +119,6 @@ func New(cfg Config) (_ *Raft, err error) {
 		log:           cfg.Logger,
 		served:        servedVoters{byConn: map[net.Conn]time.Time{}},
 		abandonSignal: make(chan struct{}, 1),
-		testWrites:    make(chan raft.RPC),
 	}
 	r.waits = &diskWaits{heartbeatTimeout: cfg.HeartbeatTimeout, processor: &r.processor}
 	r.detector = newFailureDetector(r)
@@ -154,7 +148,7 @@ func New(cfg Config) (_ *Raft, err error) {
 // timeouts begin elections.
 func (r *Raft) Run(ctx context.Context) {
 	var running sync.WaitGroup
-	for _, work := range []func(context.Context){r.detector.run, r.watchRole, r.runTicker, r.answerTestWrites} {
+	for _, work := range []func(context.Context){r.detector.run, r.watchRole, r.runTicker} {
 		running.Go(func() { work(ctx) })
 	}
 	running.Wait()

@@ -1,8 +1,6 @@
 package consensus
 
 import (
-	"context"
-	"slices"
 	"testing"
 	"time"
 
@@ -16,77 +14,22 @@ func (m *member) server() raft.Server {
 	return raft.Server{ID: raft.ServerID(m.cfg.ID), Address: raft.ServerAddress(m.address)}
 }
 
-// actAsReleased replaces a member by a fake that has no term protocol, and grants the marked
-// pre-votes without a verdict. The upgrade tests run the real releases.
-func (m *member) actAsReleased(grants ...string) {
-	m.down()
-	m.cfg.Link = rafttest.Link(m.t, m.address, "", nil)
-	require.NoError(m.t, m.cfg.Link.CloseTerms())
-	fake := newTransport(m.cfg, &diskWaits{}, func(rpc raft.RPC) bool {
-		if q, ok := rpc.Command.(*raft.RequestPreVoteRequest); ok {
-			rpc.Respond(&raft.RequestPreVoteResponse{Granted: slices.Contains(grants, string(q.Addr))}, nil)
-		} else {
-			rpc.Respond(nil, rafttest.ErrCut)
-		}
-		return true
-	})
-	fake.serve()
-	m.t.Cleanup(func() {
-		_ = m.cfg.Link.Close()
-		_ = fake.Close()
-	})
-}
-
-func (m *member) isGranted(by *member, marker string, term uint64) bool {
-	a, answered := m.send(m.t.Context(), by.server(), m.markedRequest(marker, term))
-	return answered && a.Granted
-}
-
-func TestMessagesOfReleasedMembersAreAnswered(t *testing.T) {
-	t.Parallel()
-	rafttest.Run(t, func(t *testing.T) {
-		c := newCluster(t, 3)
-		old := c.leader()
-		term := old.CurrentTerm()
-		a := c.others(old)[0]
-		b := c.others(old)[1]
-		require.True(t, old.isGranted(a, "asks-for-a-test-write", term))
-		require.False(t, a.isGranted(b, "doubts-the-leader", term))
-		c.wires.Set(old.address, b.address, true)
-		eventually(t, "the doubt is not confirmed", func() bool { return a.isGranted(b, "doubts-the-leader", term) })
-		require.Equal(t, term, c.leader().CurrentTerm())
-
-		began := time.Now()
-		require.True(t, old.isGranted(a, "abandons-the-leader", term))
-		c.leader(old)
-		require.Less(t, time.Since(began), rafttest.HeartbeatTimeout/2)
-	})
-}
-
-func TestReleasedMembersGetTheirOwnProtocol(t *testing.T) {
+// Version 0.11.0 asks these questions too, and takes a member whose answer has no verdict for one
+// that does not probe.
+func TestUnknownQuestionIsDeniedWithAVerdict(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		leader := c.leader()
 		term := leader.CurrentTerm()
-		released := c.others(leader)[0]
-		require.False(t, leader.oldMembersCanReplace(t.Context(), term), "members that probe decide themselves")
-		released.actAsReleased(testWriteAddress, doubtAddress)
-		eventually(t, "the leader would not give way", func() bool {
-			return leader.oldMembersCanReplace(t.Context(), term)
-		})
-		eventually(t, "the doubt is not found", func() bool {
-			return leader.detector.requestPreVote(t.Context(), released.server(),
-				leader.markedRequest(leaderDownAddress, term+1)).verdict == silent
-		})
-
-		p := leader.detector.newProbeState(released.server())
-		ctx, cancel := context.WithTimeout(t.Context(), 10*rafttest.HeartbeatTimeout)
-		defer cancel()
-		leader.detector.probe(ctx, p)
-		require.True(t, p.answered)
-		require.Zero(t, p.refusedSince, "an unknown protocol is no refusal")
-		require.Empty(t, p.answers.gaps)
+		follower := c.others(leader)[0]
+		for _, marker := range []string{"asks-for-a-test-write", "doubts-the-leader"} {
+			a, answered := leader.send(t.Context(), follower.server(), leader.markedRequest(marker, term))
+			require.True(t, answered, marker)
+			require.False(t, a.Granted, marker)
+			_, hasVerdict := verdictIn(a)
+			require.True(t, hasVerdict, marker)
+		}
 	})
 }
 

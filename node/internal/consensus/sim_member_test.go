@@ -62,10 +62,7 @@ type simProcess struct {
 
 func (m *simMember) machine() machine { return m.sim.phase.Load().machines[m.number] }
 
-func (m *simMember) MayStand() bool { return !m.machine().sealed }
-func (m *simMember) IsUnsealed(s raft.Server) bool {
-	return m.sim.byAddress[string(s.Address)].MayStand()
-}
+func (m *simMember) MayStand() bool                   { return !m.machine().sealed }
 func (m *simMember) ReplacesLateLeader()              { m.sim.phase.Load().candidates.Add(1) }
 func (m *simMember) WaitedForProcessor(time.Duration) { m.awaitRunning() }
 

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"context"
 	"errors"
 
 	"github.com/hashicorp/raft"
@@ -25,6 +26,19 @@ func (r *Raft) TransferTo(to raft.Server) error {
 		absences.transferFailed(to.ID, term)
 	}
 	return err
+}
+
+// StandForElection makes this follower act as if its leader had transferred leadership to it. The
+// other voters then vote although they have a leader.
+func (r *Raft) StandForElection(ctx context.Context) {
+	address, leader := r.LeaderWithID()
+	if leader == "" || r.State() != raft.Follower {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.HeartbeatTimeout)
+	defer cancel()
+	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(leader), Addr: []byte(address)}
+	r.trans.inject(ctx, &raft.TimeoutNowRequest{RPCHeader: header})
 }
 
 // isLateTransfer reports whether the sender of a transfer has been replaced. The request carries no

@@ -43,6 +43,8 @@ type Cluster struct {
 	server            *process
 	signing           bool // signing is set if the cluster runs kube-controller-manager.
 	controllerManager *process
+	// moreControllers is appended to [controllers].
+	moreControllers string
 }
 
 // Option changes what [Start] starts.
@@ -51,6 +53,15 @@ type Option func(*Cluster)
 // WithSigner also runs kube-controller-manager: it signs approved CSRs, deletes namespaces and
 // counts quotas.
 func WithSigner() Option { return func(c *Cluster) { c.signing = true } }
+
+// WithStatefulSets is like [WithSigner], and also creates and replaces the pods of StatefulSets. No
+// kubelet runs them.
+func WithStatefulSets() Option {
+	return func(c *Cluster) {
+		c.signing = true
+		c.moreControllers = ",statefulset-controller"
+	}
+}
 
 // Start starts a cluster that stops with the test. It returns once the API server is ready and,
 // with a signer, has issued a certificate.
@@ -197,6 +208,6 @@ func (c *Cluster) managerFlags() []string {
 		"--cluster-signing-cert-file", p.file("ca.crt"), "--cluster-signing-key-file", p.file("server.key"),
 		"--service-account-private-key-file", p.file("signer.key"), "--root-ca-file", p.file("ca.crt"),
 		"--use-service-account-credentials=true", "--kube-api-qps", "500", "--kube-api-burst", "1000",
-		"--controllers", controllers,
+		"--controllers", controllers + c.moreControllers,
 	}
 }
