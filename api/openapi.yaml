@@ -27,8 +27,8 @@ info:
 
     Callers authenticate with a bearer token, a client certificate, or a pod's projected
     service-account token. If both a token and a certificate are sent, the token counts.
-    Roles are admin, operator, auditor, viewer, pod and user. Below feature level 13 the role
-    auditor is answered 409 `feature-level`. A user can get the kubeconfigs of one
+    Roles are admin, operator, auditor, viewer, pod and user.
+    A user can get the kubeconfigs of one
     user of one logical cloud, and the list of members. A caller that is limited to namespaces has no
     access to other namespaces or to the whole cluster. Lists show it only the keys that
     pods of its namespaces hold, request, or held before their quarantine, and retired keys.
@@ -540,7 +540,7 @@ paths:
         withdrawn, or be exported by one of `openedExports`, with no exit awaited and no restore
         open (409 `wrong-state`). Repeating is safe. The public key, its signing history and its
         events stay. Older backups keep the encrypted secret, and so do the nodes' old log entries
-        and snapshots for up to three weeks. Needs feature level 13. Roles: admin.
+        and snapshots for up to three weeks. Roles: admin.
       requestBody:
         required: true
         content:
@@ -1530,7 +1530,7 @@ paths:
         waits up to 20 seconds for the Kubernetes clusters. Repeating it checks them again.
         The person may still have access if the answer has `pending` or `gaps`. A new `email` is refused
         with `wrong-state` if the provider gives no addresses, because that could lock everyone out.
-        A restore keeps the suspension. Needs feature level 9. Roles: admin.
+        A restore keeps the suspension. Roles: admin.
       requestBody:
         required: true
         content:
@@ -1553,8 +1553,8 @@ paths:
       tags: [cluster]
       summary: Lift a person's suspension
       description: |
-        Name the person as the suspension does. From feature level 10 on, the person must sign in again; below
-        it, existing sessions work again. 404 if there is no such suspension. Roles: admin.
+        Name the person as the suspension does. The person must sign in again.
+        404 if there is no such suspension. Roles: admin.
       requestBody:
         required: true
         content:
@@ -1667,7 +1667,7 @@ paths:
         The secrets stay the same, so their holders need no change. An expired token becomes
         valid again, and a suspended one stays suspended. A token that is already valid until
         the given time stays unchanged, so repeating is safe. If one token does not exist,
-        the answer is 404 and none is changed. Needs feature level 6. Roles: admin.
+        the answer is 404 and none is changed. Roles: admin.
       requestBody:
         required: true
         content:
@@ -2154,10 +2154,10 @@ paths:
         Replaces the record. Members whose flags contradict it do not sign, pay or assign keys.
         A network that contradicts the leader's flags is answered 409.
         Deposits and signing histories stay as they are. At least one field is required.
-        From feature level 12 on, a change that may mean another genesis ends the confirmations
+        A change that may mean another genesis ends the confirmations
         of the chain. What a key has signed since then still counts.
         `genesisTime` alone replaces only that time. Without it, the same network keeps its recorded time.
-        Needs feature level 9, and 11 for `genesisTime`. Roles: admin.
+        Roles: admin.
       requestBody:
         required: true
         content:
@@ -2521,8 +2521,8 @@ paths:
         Tests the cluster as `check` does. If it is usable, and is another one than the
         logical clouds were applied to (`other-cluster`), they are applied to it, and their
         users get new credentials. Workloads and volumes are not moved, and nothing is removed
-        from the former cluster. A repeated request moves nothing. A move needs feature
-        level 8. Not for limited callers. Roles: admin, operator.
+        from the former cluster. A repeated request moves nothing.
+        Not for limited callers. Roles: admin, operator.
       responses:
         "200":
           description: The result, also if the cluster is not usable.
@@ -3717,7 +3717,7 @@ paths:
       summary: Create an access token for a user of a cloud
       description: |
         As `POST /v1/tokens`, with the role user and without `projects` and `cloud`. A user's
-        33rd token revokes the oldest. Needs feature level 4. Roles: admin, operator.
+        33rd token revokes the oldest. Roles: admin, operator.
       requestBody:
         required: true
         content:
@@ -4194,7 +4194,7 @@ components:
     KeepNamespace:
       name: keepNamespace
       in: query
-      description: Keep the namespace with its content in every cluster that the cloud leaves. With it, `terminate` is also accepted while the cloud is Terminating. Needs feature level 8.
+      description: Keep the namespace with its content in every cluster that the cloud leaves. With it, `terminate` is also accepted while the cloud is Terminating.
       schema: {type: boolean, default: false}
     DeleteNamespace:
       name: deleteNamespace
@@ -4763,26 +4763,21 @@ components:
         shareVersion: {type: string, description: "Of the last share that the proxy has."}
         loadedVersion: {type: string, description: "Chosen by the proxy; it changes whenever `loaded` does."}
         loaded: {type: array, items: {type: string}, description: "The keys that the client has. Left out while the leader knows this version."}
-        waiting:
-          type: string
-          format: byte
-          description: "Bit i%8 of byte i/8 is set if the client has not asked for an attestation of loaded key i since it was loaded. Only nodes of version 0.3.0 read it."
-        attested: {type: boolean, description: "The client has asked for an attestation since the last report. Only nodes of version 0.3.0 read it."}
         client: {$ref: "#/components/schemas/ClientFindings"}
 
     ClientFindings:
       type: object
       additionalProperties: false
       required: [checked]
-      description: What `signer-proxy` has found out about its validator client. Proxies before 0.7.0 do not send it.
+      description: What `signer-proxy` has found out about its validator client.
       properties:
         checked: {type: boolean, description: "Always true."}
         registers: {type: boolean, description: "The client has had a registration with builders signed."}
         hasBuilders: {type: boolean, description: "Its `builder_config` lists a builder."}
         lacksBuilderConfig: {type: boolean, description: "Its keymanager API does not serve `builder_config`, which came with Gloas."}
         buildersError: {type: string, description: "Why the pool's builders cannot be set."}
-        settingsError: {type: string, description: "Why the pool's other settings cannot be set, or a former one cannot be deleted. Absent before 0.8.0."}
-        gloasEpoch: {type: integer, format: int64, x-go-type-skip-optional-pointer: false, description: "The epoch of Gloas in the client's own schedule, or 9223372036854775807 if that has none. Absent if the schedule cannot be read, and before 0.8.0."}
+        settingsError: {type: string, description: "Why the pool's other settings cannot be set, or a former one cannot be deleted."}
+        gloasEpoch: {type: integer, format: int64, x-go-type-skip-optional-pointer: false, description: "The epoch of Gloas in the client's own schedule, or 9223372036854775807 if that has none. Absent if the schedule cannot be read."}
 
     PoolShare:
       type: object
@@ -4957,7 +4952,7 @@ components:
           type: array
           description: Pods that had the keystores of paused keys before the restore, and were not proven to have stopped.
           items: {$ref: "#/components/schemas/PodWithPausedKeys"}
-        canHoldDeposits: {type: boolean, description: "Whether the restore is open, and the feature level allows `holdDeposits`."}
+        canHoldDeposits: {type: boolean, description: "Whether the restore is open, so that its confirmation can have `holdDeposits`."}
         holdReasons:
           type: array
           description: Why new payments wait for `deposits resume` after the confirmation. Absent if they do not.
@@ -5019,7 +5014,7 @@ components:
         pubkeys: {type: array, items: {type: string}, description: "At most 1,000."}
         pool: {type: string, description: All keys of this pool that are not retired.}
         all: {type: boolean, description: All keys that are not retired.}
-        keystores: {type: boolean, description: "All pods with keystores. It lowers `highestJustifiedEpoch`, and needs feature level 12."}
+        keystores: {type: boolean, description: "All pods with keystores. It lowers `highestJustifiedEpoch`."}
     ConfirmedChain:
       type: object
       additionalProperties: false
@@ -5100,12 +5095,12 @@ components:
         holdDeposits:
           type: boolean
           description: |
-            Pay nothing new until `POST /v1/deposits/resume`. Needs feature level 8. A restore with
+            Pay nothing new until `POST /v1/deposits/resume`. A restore with
             `holdReasons` holds payments in any case. If the restore is already confirmed and payments are
             not held, the answer is 409 `wrong-state`.
         keepFeeRecipients:
           type: boolean
-          description: Pools keep the fee recipients from before the restore, instead of the backup's. Needs feature level 9.
+          description: Pools keep the fee recipients from before the restore, instead of the backup's.
         revertFeeRecipients:
           type: boolean
           description: Pools return to the backup's fee recipients. Cannot be combined with `keepFeeRecipients`.
@@ -5363,7 +5358,7 @@ components:
       additionalProperties: false
       required: [recipient, sealed]
       properties:
-        pool: {type: string, description: "The pool for the keys. If it is absent, new keys go to `default`, and from feature level 10 retired ones return to their former pool."}
+        pool: {type: string, description: "The pool for the keys. If it is absent, new keys go to `default`, and retired ones return to their former pool."}
         recipient: {$ref: "#/components/schemas/Recipient"}
         sealed: {$ref: "#/components/schemas/Sealed"}
     ImportedKeys:
@@ -5824,7 +5819,7 @@ components:
             reaches a majority. Only the leader knows which voters are unreachable or sealed.
         brokenLinks:
           type: array
-          description: Running voters that cannot reach each other. Members before 0.11.0 report none.
+          description: Running voters that cannot reach each other.
           items: {$ref: "#/components/schemas/BrokenLink"}
         removed: {type: boolean, description: "The answering node was removed from the cluster, so its answer is outdated."}
         statefulSet: {type: boolean, description: "The answering node runs with `--statefulset`."}
@@ -6092,14 +6087,14 @@ components:
           additionalProperties: {type: string}
         annotations:
           type: object
-          description: "Annotations of the namespace: at most 64, of 64 KiB together, and not in `keysteward.io`. A limited caller cannot change them. Needs feature level 8."
+          description: "Annotations of the namespace: at most 64, of 64 KiB together, and not in `keysteward.io`. A limited caller cannot change them."
           additionalProperties: {type: string}
-        keepNamespace: {type: boolean, x-go-type-skip-optional-pointer: false, description: "With `true`, no removal of the cloud deletes its namespace (feature level 8). With `false`, a removal deletes it even if it has volume claims; below feature level 14, `false` only clears `true`. Without a value, a namespace with volume claims is kept. It holds at once, without `update`. A request without this field leaves a stored `true`, and clears a stored `false`."}
+        keepNamespace: {type: boolean, x-go-type-skip-optional-pointer: false, description: "With `true`, no removal of the cloud deletes its namespace. With `false`, a removal deletes it even if it has volume claims; below feature level 14, `false` only clears `true`. Without a value, a namespace with volume claims is kept. It holds at once, without `update`. A request without this field leaves a stored `true`, and clears a stored `false`."}
         user: {$ref: "#/components/schemas/CloudUser"}
         users: {type: array, maxItems: 64, items: {type: string}, description: "Names of further users. Each has its own key and certificates."}
         identities:
           type: object
-          description: "Ties users, by name, to people who sign in to get their kubeconfigs. Such a user gets tokens of at most an hour, and no certificate or access token. An update without this field keeps the identities of the remaining users, and `{}` removes all. Needs feature level 8."
+          description: "Ties users, by name, to people who sign in to get their kubeconfigs. Such a user gets tokens of at most an hour, and no certificate or access token. An update without this field keeps the identities of the remaining users, and `{}` removes all."
           x-omitempty: false
           x-omitzero: true
           additionalProperties: {$ref: "#/components/schemas/CloudIdentity"}
@@ -6110,11 +6105,11 @@ components:
           items: {$ref: "#/components/schemas/CloudClusterRole"}
         defaultRequests:
           type: object
-          description: "Requests of containers that state none, by `cpu`, `memory` or `ephemeral-storage`; without one, the default limit. Needs feature level 5."
+          description: "Requests of containers that state none, by `cpu`, `memory` or `ephemeral-storage`; without one, the default limit."
           additionalProperties: {type: string}
         defaultLimits:
           type: object
-          description: "Limits of containers that state none, by the same names. Both become a LimitRange in the namespace. Needs feature level 5."
+          description: "Limits of containers that state none, by the same names. Both become a LimitRange in the namespace."
           additionalProperties: {type: string}
         keyAlgorithm: {$ref: "#/components/schemas/KeyAlgorithm"}
         expirationSeconds:
@@ -6492,7 +6487,7 @@ components:
               detail: {type: string}
     DiskState:
       type: object
-      description: The state of the disk with the node's data folder. Nodes before version 0.7.0 omit it.
+      description: The state of the disk with the node's data folder.
       x-go-type-skip-optional-pointer: false
       additionalProperties: false
       required: [low, hangs]
@@ -6671,7 +6666,7 @@ components:
     Unused:
       type: object
       additionalProperties: false
-      description: "The products that the cluster does not use. Absent if it uses both, and before version 0.9.0."
+      description: "The products that the cluster does not use. Absent if it uses both."
       properties:
         validators: {type: boolean, description: "The cluster has no network, seed, key or pool, and no pod asks for keys."}
         clouds: {type: boolean, description: "The answering node has `--logical-clouds off`."}
@@ -7013,7 +7008,7 @@ components:
         area: {$ref: "#/components/schemas/Area"}
         action: {type: string}
         title: {type: string, description: "The action in words."}
-        summary: {type: string, description: "What happened, and to what, such as `staking/shared-2 began to attest`. The words can change. Absent before 0.10.0."}
+        summary: {type: string, description: "What happened, and to what, such as `staking/shared-2 began to attest`. The words can change."}
         note: {type: string, description: "The parts of `detail` that the summary omits, in readable form."}
         object: {type: string}
         detail: {type: string}
@@ -7113,7 +7108,7 @@ components:
       properties:
         email: {type: string, description: "It counts only if the provider has verified it. Letter case is ignored."}
         subject: {type: string, description: "The claim `sub`."}
-        group: {type: string, description: "A group of the provider, exactly as its claim has it. Each member gets the user's rights under her own name. Needs feature level 9."}
+        group: {type: string, description: "A group of the provider, exactly as its claim has it. Each member gets the user's rights under her own name."}
         suspended: {type: boolean, description: "The person gets nothing. A restore sets this, and it stays until the identity is sent without it."}
 
     Person:
@@ -7135,7 +7130,7 @@ components:
         reason: {type: string}
         by: {type: string}
         since: {type: string, format: date-time}
-        subjects: {type: array, items: {type: string}, description: "The subjects that have used the address, from feature level 10. They get no kubeconfigs of their own, but keep their roles."}
+        subjects: {type: array, items: {type: string}, description: "The subjects that have used the address. They get no kubeconfigs of their own, but keep their roles."}
         sessionsEnded: {type: boolean, description: "Only for a lifted suspension: the person's earlier sessions stay invalid."}
 
     Suspensions:

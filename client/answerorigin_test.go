@@ -11,7 +11,6 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/clienttest"
-	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
 // fixedAnswer is what a server answers to every request. An empty cluster leaves that header out.
@@ -75,21 +74,6 @@ func TestWrongKubeconfigOfAClusterIsNotBlamedOnAGateway(t *testing.T) {
 	_, err := c.Kubeconfig(t.Context(), KubeconfigOptions{Project: "p", Cloud: "c"})
 	require.ErrorIs(t, err, ErrAnswer)
 	require.NotContains(t, err.Error(), "something other than Keysteward")
-}
-
-// The second request would return a watermark instead of the exact history.
-func TestExportOmitsItsIDOnlyAfterARejection(t *testing.T) {
-	t.Parallel()
-	for answer, requests := range map[fixedAnswer]int{
-		{http.StatusBadRequest, "c", `{"type":"invalid-field"}`}: 2,
-		{http.StatusBadRequest, "", "<html>"}:                    1,
-		{http.StatusConflict, "c", `{"type":"key-in-use"}`}:      1,
-	} {
-		c, cluster := answer.client(t)
-		_, err := c.HistoryOfExport(t.Context(), []validator.PublicKey{{1}}, "export")
-		require.Error(t, err)
-		require.Len(t, cluster.Requests(), requests, "%+v", answer)
-	}
 }
 
 func TestReadOutlastsAGatewayThatIsBrieflyUnavailable(t *testing.T) {

@@ -24,7 +24,7 @@ type AuditFilter struct {
 	// Object is the object of the action, such as default/validator-0 or a public key.
 	Object string
 	// Key is a public key. It selects the records of that key, and of each pod while it had the
-	// key. Servers before 0.8.0 refuse it.
+	// key.
 	Key string
 }
 

@@ -21,8 +21,7 @@ type EventFilter struct {
 	Limit int
 }
 
-// RecentEvents returns the newest events that the caller can see, oldest first. Servers before
-// 0.10.0 answer with [TypeNotFound].
+// RecentEvents returns the newest events that the caller can see, oldest first.
 func (c *Client) RecentEvents(ctx context.Context, f EventFilter) ([]wire.Event, error) {
 	query := url.Values{}
 	for name, value := range map[string]string{"namespace": f.Namespace, "pod": f.Pod, "key": f.Key} {

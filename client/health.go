@@ -14,8 +14,7 @@ import (
 type HealthFilter struct{ Pool, Namespace, Pod, Key string }
 
 // Health returns the health of what the filter selects: pools first, then pods. Any node can
-// answer, even if there is no leader. Servers before 0.10.0 answer with a [Problem] of type
-// not-found.
+// answer, even if there is no leader.
 func (c *Client) Health(ctx context.Context, f HealthFilter) ([]wire.ObjectHealth, error) {
 	q := c.Pool(f.Pool).listCall("/v1/health", "namespace", f.Namespace, "pod", f.Pod, "key", f.Key)
 	q.limit = maxList
@@ -27,8 +26,7 @@ func (c *Client) Health(ctx context.Context, f HealthFilter) ([]wire.ObjectHealt
 }
 
 // EpochGrid returns the duties of the latest epochs, in at most limit rows with the worst first. A
-// limit of 0 selects the server's default. As with [Client.Health], any node can answer, and
-// servers before 0.10.0 answer not-found.
+// limit of 0 selects the server's default. As with [Client.Health], any node can answer.
 func (c *Client) EpochGrid(ctx context.Context, f HealthFilter, limit int) (wire.EpochGrid, error) {
 	q := c.Pool(f.Pool).listCall("/v1/epochs", "namespace", f.Namespace, "pod", f.Pod, "key", f.Key)
 	if limit != 0 {

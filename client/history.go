@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -81,12 +80,7 @@ func (c *Client) ExportHistory(
 func (c *Client) HistoryOfExport(
 	ctx context.Context, keys []validator.PublicKey, id string,
 ) (*signinghistory.File, error) {
-	file, err := c.exportHistory(ctx, keys, wire.HistoryExport{ExportID: id})
-	if p := (*Problem)(nil); errors.As(err, &p) && p.Type != typeBlank && p.Status == http.StatusBadRequest {
-		// Retry without ExportID, because older servers reject that field.
-		return c.ExportHistory(ctx, keys, false)
-	}
-	return file, err
+	return c.exportHistory(ctx, keys, wire.HistoryExport{ExportID: id})
 }
 
 func (c *Client) exportHistory(

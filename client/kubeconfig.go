@@ -128,7 +128,6 @@ func (c *Client) kubeconfig(ctx context.Context, o KubeconfigOptions) (Kubeconfi
 	if r.status == http.StatusAccepted {
 		pending, err := decode[wire.PendingKubeconfig](r)
 		if r.cluster() == "" && pending.Step == "" {
-			// Servers up to 0.6.0 do not name their cluster.
 			return nil, 0, fmt.Errorf("%s: %w: something other than Keysteward answered with status 202",
 				o.describe(), ErrAnswer)
 		}
@@ -153,9 +152,9 @@ func (c *Client) kubeconfig(ctx context.Context, o KubeconfigOptions) (Kubeconfi
 }
 
 // CertificateSerial returns the serial number of the certificate in the kubeconfig of one cluster
-// reference. The request creates no audit record. The result is empty if there is no certificate,
-// or if the server is too old to report the number. For a user who signs in through an identity
-// provider, the result is instead based on the name of the user's service account.
+// reference. The request creates no audit record. The result is empty if there is no certificate.
+// For a user who signs in through an identity provider, the result is instead based on the name of
+// the user's service account.
 func (c *Client) CertificateSerial(ctx context.Context, o KubeconfigOptions) (string, error) {
 	o.Hold = -1
 	q, err := o.call()

@@ -179,7 +179,7 @@ func (o Objects[T]) requestOne(ctx context.Context, name, operation string, q ca
 const dryRunTime = 5 * time.Second
 
 // DryRunClouds checks changes to logical clouds, and returns those that the servers would refuse.
-// It changes nothing. Servers up to version 0.7.0 return a Problem of type not-found.
+// It changes nothing.
 func (c *Client) DryRunClouds(ctx context.Context, changes wire.DryRun) (wire.DryRunResult, error) {
 	q := call{method: http.MethodPost, path: "/v2/dry-run", json: changes, wait: dryRunTime, limit: maxList}
 	result, err := doAs[wire.DryRunResult](ctx, c, q)

@@ -43,7 +43,7 @@ func (p Pool) KeyPage(ctx context.Context, state wire.KeyState, cursor string) (
 }
 
 // KeysWithValidatorIndex returns the keys that are known to have this validator index on the beacon
-// chain. Normally there is at most one. Servers before 0.8.0 refuse the parameter validatorIndex.
+// chain. Normally there is at most one.
 func (c *Client) KeysWithValidatorIndex(ctx context.Context, index uint64) ([]wire.Key, error) {
 	page, err := doAs[wire.KeyPage](ctx, c,
 		c.Pool("").listCall(pathKeys, "validatorIndex", strconv.FormatUint(index, 10)))

@@ -256,7 +256,7 @@ func (c *Client) attempt(ctx context.Context, server *url.URL, q call) (reply, e
 	case failure != nil:
 		return forwarded, failure
 	case forwarded.status == http.StatusTemporaryRedirect:
-		// The server or the leader is too old to forward.
+		// The server cannot forward, for example because it is sealed.
 		return r, err
 	}
 	forwarded.from = server

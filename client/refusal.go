@@ -209,8 +209,7 @@ func checkFromKeysteward(r reply, q call) error {
 var ErrClustersDiffer = errors.New("the servers belong to different clusters")
 
 // CompareServers asks all configured servers for their cluster, and returns an error if they report
-// different clusters. It ignores servers that do not answer within a second, and servers up to
-// version 0.6.0.
+// different clusters. It ignores servers that do not answer within a second.
 func (c *Client) CompareServers(ctx context.Context) error {
 	if len(c.servers) < 2 {
 		return nil

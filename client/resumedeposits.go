@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 
@@ -17,14 +16,7 @@ import (
 func (c *Client) ResumeDeposits(ctx context.Context, a wire.FundingAccount) error {
 	seen := wire.SeenStop{ChainID: a.ChainID, Account: a.Address, Nonce: a.Stop.Nonce, Reason: a.Stop.Reason}
 	request := call{method: http.MethodPost, path: pathDeposits + "/resume", json: seen}
-	_, err := c.do(ctx, request)
-	if p, ok := errors.AsType[*Problem](err); ok && p.Field == "reason" {
-		// Servers before 0.8.0 do not know the field.
-		seen.Reason = ""
-		request.json = seen
-		_, err = c.do(ctx, request)
-	}
-	if err != nil {
+	if _, err := c.do(ctx, request); err != nil {
 		return fmt.Errorf("resume deposits from account %s: %w", a.Address, err)
 	}
 	return nil

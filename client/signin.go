@@ -44,7 +44,7 @@ func (c *Client) BeginSignIn(ctx context.Context, port uint16) (*SignIn, error) 
 	page, err := doAs[wire.SignInPage](ctx, c, call{method: http.MethodGet, path: commandLinePath})
 	if IsType(err, TypeNotFound) {
 		return nil, fmt.Errorf(
-			"the server does not offer sign-in with a company account, which needs version 0.6.0 and OIDC: %w",
+			"the server does not offer sign-in with a company account, which needs OIDC: %w",
 			err)
 	}
 	if err != nil {
@@ -71,7 +71,7 @@ func (c *Client) BeginSignIn(ctx context.Context, port uint16) (*SignIn, error) 
 
 // PreferCloud matters if the person has more groups than fit into a session. The session then keeps
 // the groups that this logical cloud names. The cloud is given as PROJECT/NAME. Call it before the
-// URL is opened, and at most once. Servers before version 0.7.0 refuse such a URL.
+// URL is opened, and at most once.
 func (s *SignIn) PreferCloud(cloud string) { s.URL += "&cloud=" + url.QueryEscape(cloud) }
 
 // Matches reports whether the query of a request to the program's port belongs to this attempt. The

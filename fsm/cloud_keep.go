@@ -103,6 +103,3 @@ func (v *View) IsAfterBackup(generation uint64) bool {
 	skipped := generation >= restore.GetFirstGeneration() && generation < restore.GetNextGeneration()
 	return skipped || generation > v.Meta().GetGeneration()
 }
-
-// CanKeepNamespaces reports whether the feature level allows asking to keep a namespace.
-func CanKeepNamespaces(m *fsmpb.Meta) bool { return namespacesCanBeKept.holdsIn(m) }

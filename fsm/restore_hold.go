@@ -27,10 +27,6 @@ const HeldStop = "payments are held after a restore"
 // maxHoldReasons limits how many reasons a hold can collect over a series of restores.
 const maxHoldReasons = 10
 
-// CanHoldPayments reports whether the cluster's feature level lets the confirmation of a restore
-// hold payments.
-func (v *View) CanHoldPayments() bool { return restoresHoldPayments.holdsIn(v.Meta()) }
-
 // PaymentsHeld reports whether a confirmed restore holds all new payments.
 func (v *View) PaymentsHeld() bool { return paymentsHeld(v.Meta()) }
 

@@ -25,10 +25,6 @@ const MaxFoundSubjects = 32
 // oldest of these marks have no effect.
 const maxIdleMarks = 2 * MaxSuspensions
 
-// SuspensionsFollowThePerson reports whether the cluster's feature level lets a suspension store
-// subjects, and end sessions for good.
-func (v *View) SuspensionsFollowThePerson() bool { return suspensionsFollowThePerson.holdsIn(v.Meta()) }
-
 // ResumeStamp returns a number that grows whenever a suspension of this address or subject is
 // lifted.
 func (v *View) ResumeStamp(email, subject string) int64 {

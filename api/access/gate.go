@@ -177,12 +177,6 @@ func (g *Gate) AdmitAgain(r *http.Request, rule Rule, before Caller) (Caller, er
 }
 
 func (g *Gate) checkRole(caller Caller, rule Rule) error {
-	// A stored token needs no check of the level, because the state machine has accepted its role.
-	if caller.Role == RoleAuditor && caller.Method != byToken {
-		if p := CheckAuditorLevel(g.state()); p != nil {
-			return g.denyCaller(caller, caller.Remote, "role", p)
-		}
-	}
 	asPerson := rule.People && caller.Person != nil
 	if asPerson || slices.Contains(rule.Roles, caller.Role) {
 		return nil
@@ -190,19 +184,6 @@ func (g *Gate) checkRole(caller Caller, rule Rule) error {
 	return g.denyCaller(caller, caller.Remote, "role",
 		problem.New(problem.Forbidden, "%s has the role %s, which does not permit this "+
 			"request", caller.Name, caller.Role))
-}
-
-// CheckAuditorLevel returns a problem if the cluster may have members that do not know the role
-// auditor. With such members, an auditor's access would depend on which of them answers.
-func CheckAuditorLevel(view *fsm.View) *problem.Problem {
-	level := view.Meta().GetFeatureLevel()
-	if level >= fsm.NetworkChangeLevel {
-		return nil
-	}
-	return problem.New(problem.FeatureLevel,
-		"the role auditor needs feature level %d, the cluster has %d: "+
-			"upgrade all members to 0.11.0 or later, and start them without --max-feature-level",
-		fsm.NetworkChangeLevel, level)
 }
 
 func (g *Gate) checkRateLimit(c Caller) error {

@@ -23,7 +23,7 @@ type User struct {
 	Teams         []byte `json:"teams,omitempty"`
 	OmittedGroups int    `json:"omitted,omitempty"`
 	// SignedIn is the time of the sign-in, in nanoseconds since 1970. It distinguishes the person's
-	// sessions, even in forwarded requests. Versions up to 0.6.0 leave it 0.
+	// sessions, even in forwarded requests.
 	SignedIn int64 `json:"at,omitempty"`
 	// ResumeStamp is the value of [fsm.View.ResumeStamp] at the sign-in. If that value has grown
 	// since, a suspension has ended this session.

@@ -10,7 +10,6 @@ import (
 	"github.com/keysteward/keysteward/api/internal/jsonbody"
 	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -61,9 +60,6 @@ func readIdentities(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.LogicalC
 				"an identity replaces the user's credentials with sign-in, but sign-in is not configured: first "+
 					"set --oidc-issuer on the servers")
 		}
-	}
-	if len(users) == 0 && c.Node().View().Meta().GetFeatureLevel() < fsm.HoldLevel {
-		return nil // No identities exist at this level, and older members do not know the field.
 	}
 	return &fsmpb.Identities{Users: users}
 }

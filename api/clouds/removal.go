@@ -38,7 +38,7 @@ func allMembersKeepVolumes(v *fsm.View) bool { return v.Meta().GetFeatureLevel()
 func (s *Service) olderLeaderMayDeleteVolumes(c *httpserver.Call, action fsmpb.ActOnCloud_Action) bool {
 	view := c.Node().View()
 	live, ok := s.clusters.(liveClusters)
-	if !ok || allMembersKeepVolumes(view) || !fsm.CanKeepNamespaces(view.Meta()) {
+	if !ok || allMembersKeepVolumes(view) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), previewTimeout)

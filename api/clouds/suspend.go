@@ -59,7 +59,7 @@ func (s *Service) suspend(c *httpserver.Call, p wire.Person) (httpserver.Answer,
 	result.Tokens = trail.tokens(view)
 	result.Downloads = trail.downloads
 	result.Renamed = r.renamedSubjects(view, trail)
-	result.Gaps = r.remainingAccess(view, trail, result.Renamed)
+	result.Gaps = r.remainingAccess(view, trail)
 	return httpserver.OK(result), nil
 }
 
@@ -120,7 +120,7 @@ func (s *suspender) renamedSubjects(v *fsm.View, t *auditTrail) (subjects []stri
 }
 
 // remainingAccess returns the ways in which the person may still have access, each with its remedy.
-func (s *suspender) remainingAccess(v *fsm.View, t *auditTrail, renamed []string) (gaps []string) {
+func (s *suspender) remainingAccess(v *fsm.View, t *auditTrail) (gaps []string) {
 	if s.person.Email != "" && len(s.subjects) == 0 && s.anyPersonLacksAnAddress(v) {
 		return []string{"no known person has this email address, and the identity provider returns no address for " +
 			"some people. Check that --oidc-scopes includes email, suspend the person with --subject, and " +
@@ -128,7 +128,6 @@ func (s *suspender) remainingAccess(v *fsm.View, t *auditTrail, renamed []string
 			"while the provider's UserInfo endpoint fails"}
 	}
 	for _, subject := range s.subjects {
-		keepsClouds := !v.IsSuspended("", subject)
 		switch {
 		case v.SuspensionNames("", subject):
 			// The subject itself is suspended, so no access remains.
@@ -137,7 +136,7 @@ func (s *suspender) remainingAccess(v *fsm.View, t *auditTrail, renamed []string
 				"the subject %q has used a role under another name: "+
 					"if it is the same person, suspend it with --subject",
 				subject))
-		case keepsClouds && (slices.Contains(renamed, subject) || v.SuspensionsFollowThePerson()):
+		case !v.IsSuspended("", subject):
 			gaps = append(gaps,
 				fmt.Sprintf("the subject %q could not be stored: "+
 					"if it is the same person, suspend it with --subject", subject))

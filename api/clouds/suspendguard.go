@@ -34,7 +34,7 @@ func (s *Service) refuseLockout(c *httpserver.Call, p wire.Person) error {
 	if p.Email == "" || invalid != "" || view.SuspensionNames(p.Email, "") {
 		return nil
 	}
-	isSubject := view.SuspensionsFollowThePerson() && access.IsOnlySubject(p.Email, recordedSubjects(view, p.Email))
+	isSubject := access.IsOnlySubject(p.Email, recordedSubjects(view, p.Email))
 	if isSubject || !s.givesNoAddresses(c, view) {
 		return nil
 	}

@@ -57,14 +57,11 @@ func setSuspension(c *httpserver.Call, p wire.Person, lift bool, subjects ...str
 		return nil, problem.BadField("reason", "expected one line of at most %d bytes", maxReasonBytes)
 	}
 	set := &fsmpb.SetSuspension{Email: strings.ToLower(p.Email), Subject: p.Subject, Reason: p.Reason, Lift: lift}
-	if c.Node().View().SuspensionsFollowThePerson() {
-		set.Subjects = subjects
-	}
+	set.Subjects = subjects
 	return httpserver.ProposeFor[*fsmpb.Suspension](c, fsmpb.NewCommand(set))
 }
 
 func resume(c *httpserver.Call, p wire.Person) (httpserver.Answer, error) {
-	endsSessions := c.Node().View().SuspensionsFollowThePerson()
 	lifted, err := setSuspension(c, p, true)
 	if err != nil {
 		return httpserver.Answer{}, err
@@ -75,6 +72,6 @@ func resume(c *httpserver.Call, p wire.Person) (httpserver.Answer, error) {
 			problem.Quote(cmp.Or(p.Email, p.Subject)))
 	}
 	answer := suspensionOf(lifted)
-	answer.SessionsEnded = endsSessions
+	answer.SessionsEnded = true
 	return httpserver.OK(answer), nil
 }

@@ -109,8 +109,7 @@ func (c *Call) forward() error {
 	switch {
 	case answer.Header.Get(echo.HeaderXRequestID) == "":
 		return c.redirectOr(problem.New(problem.NoLeader,
-			"leader %s rejected the forwarded request: "+
-				"upgrade it, check the nodes' clocks, or open the page on the leader",
+			"leader %s rejected the forwarded request: check the nodes' clocks, or open the page on the leader",
 			status.LeaderID))
 	case answer.StatusCode == http.StatusTemporaryRedirect:
 		return leaderChangedError()
@@ -130,11 +129,7 @@ func (c *Call) forwardContext() (context.Context, context.CancelFunc) {
 
 func (c *Call) forwardedRequest(ctx context.Context, address string, body *forwardedBody) (*http.Request, error) {
 	in := c.Request()
-	audience := access.CurrentLeader
-	if c.cannotRedirect() {
-		audience = access.AnyLeader
-	}
-	caller, err := c.server.gate.Delegate(in, audience)
+	caller, err := c.server.gate.Delegate(in, access.CurrentLeader)
 	if err != nil {
 		return nil, err
 	}

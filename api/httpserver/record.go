@@ -90,7 +90,7 @@ func (s *Server) sendRecord(ctx context.Context, address string, cmd *fsmpb.Comm
 		return fmt.Errorf("send the record to %s: %w", address, err)
 	}
 	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusNoContent { // A leader of 0.10.0 or older answers 404.
+	if answer.StatusCode != http.StatusNoContent {
 		return fmt.Errorf("the leader at %s returned status %d for the audit record", address, answer.StatusCode)
 	}
 	return nil

@@ -34,11 +34,6 @@ func (s *Service) confirmRestore(c *httpserver.Call, body wire.RestoreWord) (htt
 		WaitMs:            uint64(s.quarantineAfterProof.Milliseconds()), //nolint:gosec // not negative
 	}
 	cmd := fsmpb.NewCommand(confirmation)
-	// Check the feature level first, so that the operator does not wait for the chain check only to
-	// learn that the level is too low.
-	if err := c.Node().View().Accepts(cmd); err != nil {
-		return httpserver.Answer{}, err
-	}
 	if !c.Node().View().MayReplace() {
 		// The attempt to confirm shows that this restore is no rehearsal, so stuck transactions may
 		// now be replaced. This applies even if the confirmation is refused below, because a stuck

@@ -51,7 +51,7 @@ func (s *Service) restoreOf(view *fsm.View) wire.Restore {
 		At:          httpserver.Time(r.GetWallMs()),
 		ConfirmedBy: r.GetConfirmedBy(), ConfirmedAt: httpserver.Time(r.GetConfirmedWallMs()),
 		ReplacedCluster: r.GetReplacedCluster(), ReplacedIndex: httpserver.Int(r.GetReplacedIndex()),
-		Missing: []wire.RestoreMissing{}, CanHoldDeposits: r.GetOpen() && view.CanHoldPayments(),
+		Missing: []wire.RestoreMissing{}, CanHoldDeposits: r.GetOpen(),
 	}
 	if s.cfg.Unused != nil {
 		w.Unused = s.cfg.Unused(view)

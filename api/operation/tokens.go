@@ -50,13 +50,10 @@ func (s *Service) createToken(c *httpserver.Call, body wire.NewToken) (httpserve
 		return httpserver.Answer{}, problem.BadField("role",
 			"%s must be admin, operator, auditor, viewer, user or pod", problem.Quote(string(body.Role)))
 	}
-	if p := access.CheckAuditorLevel(c.Node().View()); p != nil && body.Role == wire.TokenRoleAuditor {
-		return httpserver.Answer{}, p
-	}
 	if err := access.CheckLimits(body.Namespaces, body.Projects, body.Pools); err != nil {
 		return httpserver.Answer{}, err
 	}
-	if err := cmp.Or(checkUserToken(c, body), checkPodToken(c, body)); err != nil {
+	if err := cmp.Or(checkUserToken(body), checkPodToken(body)); err != nil {
 		return httpserver.Answer{}, err
 	}
 	for _, pool := range body.Pools {
@@ -126,8 +123,8 @@ func (s *Service) extendTokens(c *httpserver.Call, body wire.TokenExtension) (ht
 
 // checkPodToken validates the fields of a new token that are required for the role "pod" and
 // forbidden for other roles.
-func checkPodToken(c *httpserver.Call, body wire.NewToken) error {
-	switch level := c.Node().View().Meta().GetFeatureLevel(); {
+func checkPodToken(body wire.NewToken) error {
+	switch {
 	case body.Role != wire.TokenRolePod && (body.Pod != "" || body.MaxKeys != 0):
 		return problem.BadField("pod", "pod and maxKeys are allowed only with the role pod")
 	case body.Role != wire.TokenRolePod:
@@ -136,10 +133,6 @@ func checkPodToken(c *httpserver.Call, body wire.NewToken) error {
 		return problem.BadField("namespaces", "the role pod needs exactly one namespace, and no projects")
 	case body.MaxKeys < 1 || body.MaxKeys > fsm.MaxKeysPerPod:
 		return problem.BadField("maxKeys", "%d is not between 1 and %d", body.MaxKeys, fsm.MaxKeysPerPod)
-	case level < fsm.PoolLevel:
-		return problem.New(problem.FeatureLevel,
-			"the role pod needs feature level %d, the cluster has %d: upgrade all members",
-			fsm.PoolLevel, level)
 	}
 	return naming.CheckPod(body.Namespaces[0], body.Pod)
 }

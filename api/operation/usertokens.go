@@ -92,8 +92,8 @@ func (s *Service) revokeUserToken(c *httpserver.Call) (httpserver.Answer, error)
 }
 
 // checkUserToken validates the fields of a new token that have special rules for the role "user".
-func checkUserToken(c *httpserver.Call, body wire.NewToken) error {
-	switch level := c.Node().View().Meta().GetFeatureLevel(); {
+func checkUserToken(body wire.NewToken) error {
+	switch {
 	case body.Role != wire.TokenRoleUser && body.Cloud+body.User != "":
 		return problem.BadField("cloud", "only the role user can be limited to a cloud and its user")
 	case body.Role != wire.TokenRoleUser:
@@ -101,10 +101,6 @@ func checkUserToken(c *httpserver.Call, body wire.NewToken) error {
 		return problem.BadField("projects", "the role user needs exactly one project, and no namespaces")
 	case body.Cloud+body.User != "" && !naming.Object.MatchString(body.Cloud):
 		return problem.BadField("cloud", "invalid name %s", problem.Quote(body.Cloud))
-	case level < fsm.ExportLevel:
-		return problem.New(problem.FeatureLevel,
-			"the role user needs feature level %d, the cluster has %d: upgrade all members",
-			fsm.ExportLevel, level)
 	}
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
 )
 
 // recordedCallers are a role, followed by its limits to the names that the scenes use, or to none
@@ -34,9 +35,9 @@ var recordedCallers = []string{
 // stranger has access to nothing. The record calls all who see the same "everyone else".
 const stranger = "viewer,namespace=unused"
 
-// possibleCallers leaves out the auditors while the cluster's feature level lacks their role.
+// possibleCallers leaves out the auditors while the scene's feature level lacks their role.
 func possibleCallers(h *harness) []string {
-	lacksRole := access.CheckAuditorLevel(h.node.View()) != nil
+	lacksRole := h.node.View().Meta().GetFeatureLevel() < fsm.NetworkChangeLevel
 	return slices.DeleteFunc(slices.Clone(recordedCallers), func(caller string) bool {
 		return lacksRole && strings.HasPrefix(caller, string(access.RoleAuditor))
 	})

@@ -12,10 +12,7 @@ import (
 
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
 var assignableRoles = append(slices.Clone(tokenRoles), access.RoleAuditor)
@@ -38,25 +35,15 @@ func withAuditorInFile(t *testing.T, sha256 string) func(*api.Config) {
 	return func(c *api.Config) { c.Access.Tokens = tokens }
 }
 
-func TestAuditorNeedsFeatureLevel13(t *testing.T) {
+func TestAuditorCanHaveAnyKindOfCredential(t *testing.T) {
 	t.Parallel()
 	inFile, hash := access.NewToken()
 	h := newHarness(t, withAuditorInFile(t, hash))
 	h.tokens[access.RoleAdmin] = h.state("the-admin", access.RoleAdmin, time.Time{})
-	h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.SplitLevel}))
 	token, body := newToken(t, func(b *wire.NewToken) {
 		*b = wire.NewToken{Name: "eve", Role: wire.TokenRoleAuditor, Sha256: b.Sha256}
 	})
-	const why = "the role auditor needs feature level 13, the cluster has 12: " +
-		"upgrade all members to 0.11.0 or later, and start them without --max-feature-level"
-	w := h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens", body)
-	require.Contains(t, requireProblem(t, w, http.StatusConflict, problem.FeatureLevel, "").Detail, why)
 	configured := []requestOption{withBearer(inFile), withRoleCertificate(access.RoleAuditor)}
-	for _, as := range configured {
-		w := h.do("", http.MethodGet, "/v1/audit", "", as)
-		require.Contains(t, requireProblem(t, w, http.StatusConflict, problem.FeatureLevel, "").Detail, why)
-	}
-
 	h.node.RaiseFeatureLevel()
 	read[wire.Token](t, h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens", body))
 	for _, as := range append(configured, withBearer(token)) {

@@ -14,12 +14,12 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// signedInWithoutAddress returns a cluster at this feature level whose only session is of a person
+// signedInWithoutAddress returns a cluster whose only session is of a person
 // for whom UserInfo has failed. The audit log has a record of each caller.
-func signedInWithoutAddress(t *testing.T, level uint32, callers ...*fsmpb.Caller) *oidcTest {
+func signedInWithoutAddress(t *testing.T, callers ...*fsmpb.Caller) *oidcTest {
 	t.Helper()
 	o := newOIDCTest(t)
-	o.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: level}))
+	o.node.RaiseFeatureLevel()
 	o.node.Clock = func() int64 { return time.Now().UnixMilli() }
 	for _, caller := range callers {
 		command := fsmpb.NewCommand(&fsmpb.PauseSigning{
@@ -42,7 +42,7 @@ func (h *harness) requestSuspension(email string) *responseRecorder {
 
 func TestInvalidAddressIsNotTakenForALockout(t *testing.T) {
 	t.Parallel()
-	o := signedInWithoutAddress(t, fsm.FeatureLevel)
+	o := signedInWithoutAddress(t)
 	o.requireLockoutRefused()
 	answer := o.requestSuspension("leaver")
 	requireProblem(t, answer, http.StatusBadRequest, problem.InvalidField, "email")
@@ -62,21 +62,17 @@ func TestLockoutCheckTrustsOnlyARecordedAddress(t *testing.T) {
 	for name, status := range map[string]int{
 		"kim@example.org": http.StatusOK, "kim": http.StatusConflict,
 	} {
-		o := signedInWithoutAddress(t, fsm.FeatureLevel, recordedPerson(name, "id-kim"))
+		o := signedInWithoutAddress(t, recordedPerson(name, "id-kim"))
 		require.Equal(t, status, o.requestSuspension("leaver@example.org").Code, name)
 	}
 }
 
-// Below that level, a suspension does not keep the subjects that let the others sign in.
-func TestSuspensionOfASubjectAddressNeedsItsLevel(t *testing.T) {
+// A suspension keeps the subjects that let the others sign in.
+func TestSuspensionOfASubjectAddressLocksNobodyOut(t *testing.T) {
 	t.Parallel()
 	const bob = "bob@example.org"
-	for level, status := range map[uint32]int{
-		fsm.HistoryLevel - 1: http.StatusConflict, fsm.HistoryLevel: http.StatusOK,
-	} {
-		o := signedInWithoutAddress(t, level, recordedPerson(bob, bob))
-		require.Equal(t, status, o.requestSuspension(bob).Code, level)
-	}
+	o := signedInWithoutAddress(t, recordedPerson(bob, bob))
+	require.Equal(t, http.StatusOK, o.requestSuspension(bob).Code)
 }
 
 func TestSuspendedSubjectAddressBarsNoOthers(t *testing.T) {

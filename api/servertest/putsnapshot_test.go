@@ -26,7 +26,6 @@ import (
 	"github.com/keysteward/keysteward/node/backup/restore"
 	"github.com/keysteward/keysteward/node/backup/schedule"
 	"github.com/keysteward/keysteward/node/seal"
-	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
 // restorable is a sealing harness that restores backups.
@@ -208,18 +207,6 @@ func TestRestoreOfUnknownOutcome(t *testing.T) {
 
 	h.node.onPropose = func(func() (any, error)) (any, error) { return nil, node.ErrNotLeader }
 	requireProblem(t, h.restore(file, "?forceOlder=true"), http.StatusServiceUnavailable, problem.NoLeader, "")
-}
-
-// Restoring the same backup again discards newer changes, so it needs forceOlder. A cluster with an
-// older member rejects a restore.
-func TestRestoreNeedsFeatureLevel(t *testing.T) {
-	t.Parallel()
-	timetest.Run(t, func(t *testing.T) {
-		h, v := newEncryptingHarness(t)
-		h.change(func(c *api.Config) { c.Operation.Restorer = restore.New(t.TempDir(), nil) })
-		_, file := h.verifiedBackup(v, "/v1/snapshot")
-		requireProblem(t, h.restore(file, "?forceOlder=true"), http.StatusConflict, problem.FeatureLevel, "")
-	})
 }
 
 // A follower redirects before it reads the file.

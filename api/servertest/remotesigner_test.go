@@ -99,12 +99,6 @@ func TestPodKeepsItsKindOfKeys(t *testing.T) {
 	requireProblem(t, h.post(remoteRequest("web-1", "uid-2", 1), ""), http.StatusConflict, problem.CustodyFixed, "")
 }
 
-func TestRemoteSignerNeedsFeatureLevel(t *testing.T) {
-	t.Parallel()
-	h := seeded(t)
-	requireProblem(t, h.post(remoteRequest("web-0", "uid-1", 1), ""), http.StatusConflict, problem.FeatureLevel, "")
-}
-
 // signed lets the remote signer attest with the keys of an allocation.
 func (h *harness) signed(a wire.Allocation, slot uint64) {
 	h.Helper()

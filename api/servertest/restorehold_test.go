@@ -78,14 +78,3 @@ func TestSecondRestoreConfirmationCannotAddAHold(t *testing.T) {
 		h.admin(http.MethodPost, "/v1/restore/confirm", confirmWithHold, status)
 	}
 }
-
-func TestHeldPaymentsNeedTheirFeatureLevel(t *testing.T) {
-	t.Parallel()
-	h := seeded(t)
-	h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.GateLevel}))
-	h.node.restored()
-	require.False(t, read[wire.Restore](t, h.get("/v1/restore")).CanHoldDeposits)
-	answer := h.do(access.RoleAdmin, http.MethodPost, "/v1/restore/confirm", confirmWithHold)
-	require.Contains(t, answer.Body.String(), "feature-level")
-	require.True(t, h.node.View().RestoreOpen())
-}

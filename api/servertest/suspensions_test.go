@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
@@ -83,23 +82,6 @@ func TestSubjectOnAnAccountEndsNoRole(t *testing.T) {
 	result := h.suspend(nina)
 	require.Len(t, result.Suspension.Subjects, fsm.MaxFoundSubjects)
 	require.Contains(t, result.Gaps[0], "could not be stored")
-}
-
-func TestSuspensionSaysWhatItCannotDoBeforeTheUpgrade(t *testing.T) {
-	t.Parallel()
-	holders := []clouds.Person{
-		{Subject: "1", Email: "new@x"},
-		{Subject: "1", Email: "old@x"},
-		{Subject: "2", Email: "same@x"},
-	}
-	h := newHarness(t, func(c *api.Config) { c.Clusters = &teamClusters{sweeps: []clouds.Sweep{{Holders: holders}}} })
-	raise := &fsmpb.RaiseFeatureLevel{Level: fsm.RevocationLevel}
-	h.node.Must(fsmpb.NewCommand(raise))
-	require.Empty(t, h.suspend(`{"email":"same@x"}`).Gaps)
-	require.False(t, h.liftSuspension(`{"email":"same@x"}`).SessionsEnded)
-	require.Contains(t, h.suspend(`{"email":"new@x"}`).Gaps[0], `"1" could not be stored`)
-	h.node.RaiseFeatureLevel()
-	require.Empty(t, h.suspend(`{"email":"new@x"}`).Gaps)
 }
 
 func TestSuspendingAnAddressIsNoSuccessIfPeopleHaveNone(t *testing.T) {

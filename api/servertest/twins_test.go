@@ -259,9 +259,6 @@ func (d *ordinaryDay) nextSlot() {
 	for _, p := range d.pods {
 		p.skipsBlocks = d.oneIn(12)
 		p.staleHead = d.oneIn(30)
-		if d.oneIn(30) {
-			p.usesOldNode = d.oneIn(4)
-		}
 	}
 	d.updatePods()
 }

@@ -51,8 +51,6 @@ type twin struct {
 
 type defects struct {
 	losesBlocks, losesPayloads, skipsBlocks, skipsKeys, skipsSync, staleHead, wrongTarget, noBeaconNode bool
-	// A node of version 0.7.0 reports no blocks to the leader.
-	usesOldNode bool
 }
 
 func newTwinWorld(h *harness) (w *twinWorld, first, second *twin) {
@@ -122,7 +120,7 @@ func (w *twinWorld) run(epochs int) {
 func (w *twinWorld) sendReport(p *twin) (left bool) {
 	share, err := w.shares.Report(w.Context(), &shares.Report{
 		Pool: "main", Pod: p.Pod, State: p.state, ShareVersion: p.share.ShareVersion, LoadedVersion: p.loadedVersion(),
-		Loaded: slices.Collect(maps.Keys(p.from)), SendsAnswers: true, SendsBlocks: !p.usesOldNode,
+		Loaded: slices.Collect(maps.Keys(p.from)),
 	})
 	require.NoError(w, err)
 	if share.ShareVersion != p.share.ShareVersion {
@@ -170,10 +168,8 @@ func (w *twinWorld) race(index uint64, kind shares.Kind, skips func(*twin) bool)
 	for _, p := range slices.Concat(atOnce, waiting) {
 		winner = cmp.Or(winner, p)
 		w.pod = winner.Pod
-		if kind != shares.Block || !p.usesOldNode {
-			w.shares.Asked(requestOf(p))
-			w.shares.Answered(requestOf(p), p == winner)
-		}
+		w.shares.Asked(requestOf(p))
+		w.shares.Answered(requestOf(p), p == winner)
 	}
 	return winner
 }

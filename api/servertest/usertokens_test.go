@@ -111,8 +111,6 @@ func TestInvalidUserTokensAreRejected(t *testing.T) {
 	h := newHarness(t)
 	h.withCloud()
 	const tokens = cloudUnderTest + "/tokens"
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, tokens, body(`"role":"user"`)),
-		http.StatusConflict, problem.FeatureLevel, "")
 	h.node.RaiseFeatureLevel()
 	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, tokens, body(`"role":"user","user":"eve"`)),
 		http.StatusNotFound, problem.NotFound, "")

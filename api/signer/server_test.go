@@ -24,7 +24,6 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/fsm/refusaltext"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
@@ -240,7 +239,6 @@ func TestProxiesOfEveryVersionRecognizeALostRace(t *testing.T) {
 	var answer wire.SignerFailure
 	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &answer))
 	require.Equal(t, wire.ReasonLostRace, answer.Reason)
-	require.Contains(t, refusaltext.Of("lost-race key=0x01"), wire.LostRacePhrase)
 }
 
 // A single malformed request raises an attention item. Prysm cancels requests at the end of a slot,

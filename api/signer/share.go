@@ -114,6 +114,6 @@ const (
 
 func isValidReport(r *shares.Report) bool {
 	return slices.Contains([]string{shares.Down, shares.Up, shares.Leaving, shares.Left}, r.State) &&
-		(r.Pool == "" || naming.IsLabel(r.Pool)) && len(r.Node) <= maxNodeName && len(r.Waiting) <= MaxBody/1024 &&
+		(r.Pool == "" || naming.IsLabel(r.Pool)) && len(r.Node) <= maxNodeName &&
 		len(r.Group) <= maxNodeName && len(r.LoadedVersion) <= maxVersion && len(r.ShareVersion) <= maxVersion
 }

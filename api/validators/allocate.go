@@ -147,8 +147,7 @@ func (s *Service) answerGranted(c *httpserver.Call, body allocationBody, got fsm
 		return httpserver.Answer{}, err
 	}
 	// Check again whether the keystores must be withheld. A pause of signing may have begun after
-	// the command was applied, and the state machine skips this check at feature levels below
-	// fsm.SafeguardLevel.
+	// the command was applied.
 	latest := c.Node().View()
 	if refusal := latest.WithholdsKeystores(a); refusal != nil {
 		return answerWithheld(latest, body, refusal)

@@ -35,9 +35,6 @@ func (s *Service) confirmChain(c *httpserver.Call, body wire.ChainConfirmation) 
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	if err := c.Node().View().Accepts(fsmpb.NewCommand(command)); err != nil {
-		return httpserver.Answer{}, err
-	}
 	if err := s.addAgreedChain(c.Context(), command); err != nil {
 		return httpserver.Answer{}, err
 	}

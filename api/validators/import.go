@@ -43,16 +43,12 @@ func (s *Service) importKeys(c *httpserver.Call, body wire.SealedKeys) (httpserv
 	if err := checkReturningKeys(c, pubkeys); err != nil {
 		return httpserver.Answer{}, err
 	}
-	pool := body.Pool
-	if c.Node().View().Meta().GetFeatureLevel() < fsm.PoolLevel {
-		pool = httpserver.PoolName(pool)
-	}
 	release, err := c.ReserveRecords(access.Change{Records: len(pubkeys)})
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
 	defer release()
-	isNew, err := s.cfg.Sealer.ImportKeys(c.Context(), pool, secrets, c.Caller.Proto(), c.RequestID())
+	isNew, err := s.cfg.Sealer.ImportKeys(c.Context(), body.Pool, secrets, c.Caller.Proto(), c.RequestID())
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
@@ -126,8 +122,7 @@ func (s *Service) confirmStopped(c *httpserver.Call, body wire.StoppedKey) (http
 			"%d is not the fencing token of a key: expected 1 or greater", body.Fence)
 	}
 	fence := uint64(body.Fence)
-	checkChain := s.cfg.KeyDuties != nil && !body.WithoutChainCheck &&
-		c.Node().View().Meta().GetFeatureLevel() >= fsm.PoolLevel
+	checkChain := s.cfg.KeyDuties != nil && !body.WithoutChainCheck
 	confirm := &fsmpb.ConfirmStopped{
 		Pubkey:     pubkey,
 		Fence:      fence,

@@ -107,9 +107,7 @@ func denyPause(c *httpserver.Call, t *fsmpb.PauseTarget) error {
 // limitsPodPauses reports whether this caller's pause of a pod must be restricted to keys in the
 // caller's own pools. A pause is tied to the pod's name, so it also applies to later pods with that
 // name. Without the restriction, it could stop a later pod that signs with another owner's keys.
-func limitsPodPauses(c access.Caller, view *fsm.View) bool {
-	return len(c.Pools) > 0 && view.Meta().GetFeatureLevel() >= fsm.SafeguardLevel
-}
+func limitsPodPauses(c access.Caller) bool { return len(c.Pools) > 0 }
 
 // targetsToPause returns the targets for a pause command, after checking the caller's access to the
 // named ones. If the caller is limited to pools, each named pod becomes one target per pool that
@@ -120,7 +118,7 @@ func targetsToPause(c *httpserver.Call, named []*fsmpb.PauseTarget) (targets []*
 		if !c.Caller.MayPause(view, t) {
 			return nil, denyPause(c, t)
 		}
-		if t.GetScope() != fsmpb.PauseTarget_SCOPE_POD || !limitsPodPauses(c.Caller, view) {
+		if t.GetScope() != fsmpb.PauseTarget_SCOPE_POD || !limitsPodPauses(c.Caller) {
 			targets = append(targets, t)
 			continue
 		}
@@ -135,7 +133,7 @@ func targetsToPause(c *httpserver.Call, named []*fsmpb.PauseTarget) (targets []*
 // MayResume reports whether the caller can end the pause of exactly this target.
 func MayResume(c access.Caller, view *fsm.View, t *fsmpb.PauseTarget) bool {
 	inEveryPool := t.GetScope() == fsmpb.PauseTarget_SCOPE_POD && t.GetPool() == ""
-	return c.MayPause(view, t) && (!inEveryPool || !limitsPodPauses(c, view))
+	return c.MayPause(view, t) && (!inEveryPool || !limitsPodPauses(c))
 }
 
 // targetsToResume converts the targets that the caller has named into the targets of a resume

@@ -42,8 +42,8 @@ func podResultsOf(r *shares.Results) *wire.PodResults {
 }
 
 func collectPodResults(ch chan<- prometheus.Metric, view *fsm.View, c shares.Coverage) {
-	// Below feature level 6 two pods can have one name, and a repeated series would fail the whole
-	// scrape.
+	// Two pods that joined below feature level 6 can have one name, and a repeated series would
+	// fail the whole scrape.
 	byName := make(map[[2]string]*shares.Results)
 	for m := range view.PoolPods(view.Pool(c.Pool).GetId()) {
 		if r := c.ResultsOf(m.GetPod()); r != nil {

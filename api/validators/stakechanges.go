@@ -57,7 +57,7 @@ func (s *Service) changeStake(c *httpserver.Call, body wire.StakeOperation) (htt
 	if fsm.EndsValidator(op) {
 		plan.MaxExitsPerDay = limit.Most
 	}
-	if v.PendingGwei > 0 && c.Node().View().Meta().GetFeatureLevel() >= fsm.PoolLevel {
+	if v.PendingGwei > 0 {
 		plan.Earlier = &fsmpb.PendingWithdrawals{Gwei: v.PendingGwei, LastEpoch: v.LastPendingEpoch}
 	}
 	if _, err := c.Propose(fsmpb.NewCommand(plan)); err != nil {

@@ -1,5 +1,5 @@
 package wire
 
 // ClusterHeader is the response header with the ID of the answering node's cluster, on the ports of
-// the API and of the signer. It is missing before a cluster has formed, and up to version 0.6.0.
+// the API and of the signer. It is missing before a cluster has formed.
 const ClusterHeader = "X-Keysteward-Cluster"

@@ -6,18 +6,6 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestRowWithMissedDutiesWarnsBeforeItsItem(t *testing.T) {
-	t.Parallel()
-	for state, want := range map[HealthState]string{
-		HealthStateFailing: "Not all validators work", HealthStateDegraded: "Not all validators work",
-		HealthStateWorking: "", HealthStateWaiting: "",
-	} {
-		row := EpochRow{Object: ObjectHealth{Health: Health{State: state}}}
-		o := Overview{Cluster: ClusterFigures{Leader: "a"}, Grid: EpochGrid{Rows: []EpochRow{row}}}
-		require.Equal(t, want, o.Concern(), state)
-	}
-}
-
 func TestNormalLossesAreAFewAndAMinority(t *testing.T) {
 	t.Parallel()
 	for expected, mostLost := range map[int]int{1: 0, 2: 0, 3: 1, 24: 1, 25: 2, 400: 9} {

@@ -9,7 +9,7 @@ type SignerFailure struct {
 	// Error repeats Message, because Nimbus reads this field.
 	Error string `json:"error"`
 	// Reason is a code for programs, and equals the label of keysteward_signatures_refused_total.
-	// It is empty in errors of signer-proxy itself, and in answers of nodes up to version 0.5.0.
+	// It is empty in errors of signer-proxy itself.
 	Reason string `json:"reason,omitempty"`
 	// Unopposed is set with the reason "unconfirmed" if none of this node's beacon nodes
 	// contradicts the attestation. The node has seen no danger, so the caller may ask another node.
@@ -26,11 +26,6 @@ type SignerFailure struct {
 // at the same node.
 const SignerRepeatHeader = "Keysteward-Repeat-Ms"
 
-const (
-	// ReasonLostRace is the [SignerFailure.Reason] if another pod of a shared pool got a different
-	// message signed first.
-	ReasonLostRace = "lost-race"
-	// LostRacePhrase is in the message of every lost race. Versions up to 0.5.0 have no other way
-	// to report or recognize one.
-	LostRacePhrase = "lost race"
-)
+// ReasonLostRace is the [SignerFailure.Reason] if another pod of a shared pool got a different
+// message signed first.
+const ReasonLostRace = "lost-race"

@@ -2142,7 +2142,7 @@ type ChainConfirmation struct {
 	// All All keys that are not retired.
 	All bool `json:"all,omitempty,omitzero"`
 
-	// Keystores All pods with keystores. It lowers `highestJustifiedEpoch`, and needs feature level 12.
+	// Keystores All pods with keystores. It lowers `highestJustifiedEpoch`.
 	Keystores bool `json:"keystores,omitempty,omitzero"`
 
 	// Pool All keys of this pool that are not retired.
@@ -2215,7 +2215,7 @@ type ChainHour struct {
 	Start  time.Time  `json:"start"`
 }
 
-// ClientFindings What `signer-proxy` has found out about its validator client. Proxies before 0.7.0 do not send it.
+// ClientFindings What `signer-proxy` has found out about its validator client.
 type ClientFindings struct {
 	// BuildersError Why the pool's builders cannot be set.
 	BuildersError string `json:"buildersError,omitempty,omitzero"`
@@ -2223,7 +2223,7 @@ type ClientFindings struct {
 	// Checked Always true.
 	Checked bool `json:"checked"`
 
-	// GloasEpoch The epoch of Gloas in the client's own schedule, or 9223372036854775807 if that has none. Absent if the schedule cannot be read, and before 0.8.0.
+	// GloasEpoch The epoch of Gloas in the client's own schedule, or 9223372036854775807 if that has none. Absent if the schedule cannot be read.
 	GloasEpoch *int64 `json:"gloasEpoch,omitempty"`
 
 	// HasBuilders Its `builder_config` lists a builder.
@@ -2235,7 +2235,7 @@ type ClientFindings struct {
 	// Registers The client has had a registration with builders signed.
 	Registers bool `json:"registers,omitempty,omitzero"`
 
-	// SettingsError Why the pool's other settings cannot be set, or a former one cannot be deleted. Absent before 0.8.0.
+	// SettingsError Why the pool's other settings cannot be set, or a former one cannot be deleted.
 	SettingsError string `json:"settingsError,omitempty,omitzero"`
 }
 
@@ -2320,7 +2320,7 @@ type CloudIdentity struct {
 	// Email It counts only if the provider has verified it. Letter case is ignored.
 	Email string `json:"email,omitempty,omitzero"`
 
-	// Group A group of the provider, exactly as its claim has it. Each member gets the user's rights under her own name. Needs feature level 9.
+	// Group A group of the provider, exactly as its claim has it. Each member gets the user's rights under her own name.
 	Group string `json:"group,omitempty,omitzero"`
 
 	// Subject The claim `sub`.
@@ -2408,7 +2408,7 @@ type CloudUserStatus struct {
 
 // Cluster defines model for Cluster.
 type Cluster struct {
-	// BrokenLinks Running voters that cannot reach each other. Members before 0.11.0 report none.
+	// BrokenLinks Running voters that cannot reach each other.
 	BrokenLinks []BrokenLink `json:"brokenLinks,omitempty,omitzero"`
 
 	// ClusterID Empty before the cluster is bootstrapped.
@@ -2755,7 +2755,7 @@ type DepositPage struct {
 // DepositState `mined` means included in a block, and `final` that the block is finalized.
 type DepositState string
 
-// DiskState The state of the disk with the node's data folder. Nodes before version 0.7.0 omit it.
+// DiskState The state of the disk with the node's data folder.
 type DiskState struct {
 	// Hangs It has not answered for so long that the node serves no client.
 	Hangs bool `json:"hangs"`
@@ -2984,7 +2984,7 @@ type Event struct {
 	// Seq Sequence number of the audit record.
 	Seq int64 `json:"seq"`
 
-	// Summary What happened, and to what, such as `staking/shared-2 began to attest`. The words can change. Absent before 0.10.0.
+	// Summary What happened, and to what, such as `staking/shared-2 began to attest`. The words can change.
 	Summary string `json:"summary,omitempty,omitzero"`
 
 	// Title The action in words.
@@ -3619,14 +3619,14 @@ type LogicalCloud struct {
 
 // LogicalCloudSpec defines model for LogicalCloudSpec.
 type LogicalCloudSpec struct {
-	// Annotations Annotations of the namespace: at most 64, of 64 KiB together, and not in `keysteward.io`. A limited caller cannot change them. Needs feature level 8.
+	// Annotations Annotations of the namespace: at most 64, of 64 KiB together, and not in `keysteward.io`. A limited caller cannot change them.
 	Annotations  map[string]string  `json:"annotations,omitempty,omitzero"`
 	ClusterRoles []CloudClusterRole `json:"clusterRoles,omitempty,omitzero"`
 
-	// DefaultLimits Limits of containers that state none, by the same names. Both become a LimitRange in the namespace. Needs feature level 5.
+	// DefaultLimits Limits of containers that state none, by the same names. Both become a LimitRange in the namespace.
 	DefaultLimits map[string]string `json:"defaultLimits,omitempty,omitzero"`
 
-	// DefaultRequests Requests of containers that state none, by `cpu`, `memory` or `ephemeral-storage`; without one, the default limit. Needs feature level 5.
+	// DefaultRequests Requests of containers that state none, by `cpu`, `memory` or `ephemeral-storage`; without one, the default limit.
 	DefaultRequests map[string]string `json:"defaultRequests,omitempty,omitzero"`
 
 	// ExpirationSeconds Lifetime of the certificates, 600 to 315360000 (ten years); the signer decides if absent or 0.
@@ -3635,10 +3635,10 @@ type LogicalCloudSpec struct {
 	// Groups Groups that the clusters authenticate themselves, for example by OIDC. They get permissions, but no kubeconfig.
 	Groups []string `json:"groups,omitempty,omitzero"`
 
-	// Identities Ties users, by name, to people who sign in to get their kubeconfigs. Such a user gets tokens of at most an hour, and no certificate or access token. An update without this field keeps the identities of the remaining users, and `{}` removes all. Needs feature level 8.
+	// Identities Ties users, by name, to people who sign in to get their kubeconfigs. Such a user gets tokens of at most an hour, and no certificate or access token. An update without this field keeps the identities of the remaining users, and `{}` removes all.
 	Identities map[string]CloudIdentity `json:"identities,omitzero"`
 
-	// KeepNamespace With `true`, no removal of the cloud deletes its namespace (feature level 8). With `false`, a removal deletes it even if it has volume claims; below feature level 14, `false` only clears `true`. Without a value, a namespace with volume claims is kept. It holds at once, without `update`. A request without this field leaves a stored `true`, and clears a stored `false`.
+	// KeepNamespace With `true`, no removal of the cloud deletes its namespace. With `false`, a removal deletes it even if it has volume claims; below feature level 14, `false` only clears `true`. Without a value, a namespace with volume claims is kept. It holds at once, without `update`. A request without this field leaves a stored `true`, and clears a stored `false`.
 	KeepNamespace *bool `json:"keepNamespace,omitempty"`
 
 	// KeyAlgorithm Algorithm of the private key, which all clusters of the cloud share. The default is ECDSA-P256.
@@ -4017,7 +4017,7 @@ type Overview struct {
 	// SigningRefusals Most frequent first.
 	SigningRefusals []SigningRefusals `json:"signingRefusals,omitempty,omitzero"`
 
-	// Unused The products that the cluster does not use. Absent if it uses both, and before version 0.9.0.
+	// Unused The products that the cluster does not use. Absent if it uses both.
 	Unused Unused `json:"unused,omitempty,omitzero"`
 
 	// Validators Sums up the newest finished cell of all rows of the grid that the caller sees, including omitted rows.
@@ -4361,10 +4361,7 @@ type PoolPod struct {
 // PoolPodReport What `signer-proxy` posts every 1 to 3 s to `/keysteward/v1/share` on the signer's port, with the
 // credential of its signing requests.
 type PoolPodReport struct {
-	// Attested The client has asked for an attestation since the last report. Only nodes of version 0.3.0 read it.
-	Attested bool `json:"attested,omitempty,omitzero"`
-
-	// Client What `signer-proxy` has found out about its validator client. Proxies before 0.7.0 do not send it.
+	// Client What `signer-proxy` has found out about its validator client.
 	Client ClientFindings `json:"client,omitempty,omitzero"`
 
 	// Group One of the pool's `shared.groups`.
@@ -4387,9 +4384,6 @@ type PoolPodReport struct {
 
 	// State `down`: the client does not answer, or refuses keys. `leaving`: the pod is being stopped. `left`: it has stopped.
 	State PoolPodReportState `json:"state,omitempty,omitzero"`
-
-	// Waiting Bit i%8 of byte i/8 is set if the client has not asked for an attestation of loaded key i since it was loaded. Only nodes of version 0.3.0 read it.
-	Waiting []byte `json:"waiting,omitempty,omitzero"`
 }
 
 // PoolPodReportState `down`: the client does not answer, or refuses keys. `leaving`: the pod is being stopped. `left`: it has stopped.
@@ -4584,7 +4578,7 @@ type Readiness struct {
 		Ok     bool   `json:"ok"`
 	} `json:"checks"`
 
-	// Disk The state of the disk with the node's data folder. Nodes before version 0.7.0 omit it.
+	// Disk The state of the disk with the node's data folder.
 	Disk  *DiskState `json:"disk,omitempty"`
 	Node  string     `json:"node,omitempty,omitzero"`
 	Ready bool       `json:"ready"`
@@ -4661,7 +4655,7 @@ type Restore struct {
 	// By Name of the caller.
 	By string `json:"by,omitempty,omitzero"`
 
-	// CanHoldDeposits Whether the restore is open, and the feature level allows `holdDeposits`.
+	// CanHoldDeposits Whether the restore is open, so that its confirmation can have `holdDeposits`.
 	CanHoldDeposits bool `json:"canHoldDeposits,omitempty,omitzero"`
 
 	// ConfirmedAdoptedKeys Adopted keys that are confirmed, and only wait for their quarantine to end.
@@ -4737,7 +4731,7 @@ type Restore struct {
 	// UnplacedKeys Adopted keys that have no pool until `keys move`.
 	UnplacedKeys int `json:"unplacedKeys,omitempty,omitzero"`
 
-	// Unused The products that the cluster does not use. Absent if it uses both, and before version 0.9.0.
+	// Unused The products that the cluster does not use. Absent if it uses both.
 	Unused Unused `json:"unused,omitempty,omitzero"`
 
 	// WaitEndsAt Estimated end of the wait for keystores and exports, while it lasts.
@@ -4774,12 +4768,12 @@ type RestoreMissing struct {
 
 // RestoreWord An operator's confirmation of a restore.
 type RestoreWord struct {
-	// HoldDeposits Pay nothing new until `POST /v1/deposits/resume`. Needs feature level 8. A restore with
+	// HoldDeposits Pay nothing new until `POST /v1/deposits/resume`. A restore with
 	// `holdReasons` holds payments in any case. If the restore is already confirmed and payments are
 	// not held, the answer is 409 `wrong-state`.
 	HoldDeposits bool `json:"holdDeposits,omitempty,omitzero"`
 
-	// KeepFeeRecipients Pools keep the fee recipients from before the restore, instead of the backup's. Needs feature level 9.
+	// KeepFeeRecipients Pools keep the fee recipients from before the restore, instead of the backup's.
 	KeepFeeRecipients bool `json:"keepFeeRecipients,omitempty,omitzero"`
 
 	// NoDeposits Confirms that there were never deposits for keys of this seed, so none are
@@ -4985,7 +4979,7 @@ type Sealed struct {
 
 // SealedKeys defines model for SealedKeys.
 type SealedKeys struct {
-	// Pool The pool for the keys. If it is absent, new keys go to `default`, and from feature level 10 retired ones return to their former pool.
+	// Pool The pool for the keys. If it is absent, new keys go to `default`, and retired ones return to their former pool.
 	Pool string `json:"pool,omitempty,omitzero"`
 
 	// Recipient HPKE public key (RFC 9180) for which secrets are encrypted.
@@ -5299,7 +5293,7 @@ type Suspension struct {
 	Since         time.Time `json:"since"`
 	Subject       string    `json:"subject,omitempty,omitzero"`
 
-	// Subjects The subjects that have used the address, from feature level 10. They get no kubeconfigs of their own, but keep their roles.
+	// Subjects The subjects that have used the address. They get no kubeconfigs of their own, but keep their roles.
 	Subjects []string `json:"subjects,omitempty,omitzero"`
 }
 
@@ -5426,7 +5420,7 @@ type UnpaidOrder struct {
 	WithdrawalAddress string `json:"withdrawalAddress,omitempty,omitzero"`
 }
 
-// Unused The products that the cluster does not use. Absent if it uses both, and before version 0.9.0.
+// Unused The products that the cluster does not use. Absent if it uses both.
 type Unused struct {
 	// Clouds The answering node has `--logical-clouds off`.
 	Clouds bool `json:"clouds,omitempty,omitzero"`
@@ -6416,7 +6410,7 @@ type GetLogicalCloudStatusParamsConsistency string
 
 // TerminateLogicalCloudParams defines parameters for TerminateLogicalCloud.
 type TerminateLogicalCloudParams struct {
-	// KeepNamespace Keep the namespace with its content in every cluster that the cloud leaves. With it, `terminate` is also accepted while the cloud is Terminating. Needs feature level 8.
+	// KeepNamespace Keep the namespace with its content in every cluster that the cloud leaves. With it, `terminate` is also accepted while the cloud is Terminating.
 	KeepNamespace KeepNamespace `form:"keepNamespace,omitempty" json:"keepNamespace,omitempty,omitzero"`
 
 	// DeleteNamespace Delete the namespace even if it has volume claims, in every cluster that the cloud leaves. A namespace that an operator asked to keep, that another cloud uses, or that Keysteward did not create still stays. With it, `terminate` is also accepted while the cloud is Terminating. Needs feature level 14.
@@ -6425,7 +6419,7 @@ type TerminateLogicalCloudParams struct {
 
 // PreviewTerminationParams defines parameters for PreviewTermination.
 type PreviewTerminationParams struct {
-	// KeepNamespace Keep the namespace with its content in every cluster that the cloud leaves. With it, `terminate` is also accepted while the cloud is Terminating. Needs feature level 8.
+	// KeepNamespace Keep the namespace with its content in every cluster that the cloud leaves. With it, `terminate` is also accepted while the cloud is Terminating.
 	KeepNamespace KeepNamespace `form:"keepNamespace,omitempty" json:"keepNamespace,omitempty,omitzero"`
 
 	// DeleteNamespace Delete the namespace even if it has volume claims, in every cluster that the cloud leaves. A namespace that an operator asked to keep, that another cloud uses, or that Keysteward did not create still stays. With it, `terminate` is also accepted while the cloud is Terminating. Needs feature level 14.
@@ -6445,7 +6439,7 @@ type UpdateLogicalCloudParams struct {
 	// AdoptNamespace `PROVIDER/CLUSTER/NAMESPACE`, or several separated by commas. The cloud gets its namespace in that cluster with all its content, although Keysteward did not create it for the project (`namespace-not-owned`). 403 for a caller with limits, unless its credential names the namespace. Needs feature level 14.
 	AdoptNamespace string `form:"adoptNamespace,omitempty" json:"adoptNamespace,omitempty,omitzero"`
 
-	// KeepNamespace Keep the namespace with its content in every cluster that the cloud leaves. With it, `terminate` is also accepted while the cloud is Terminating. Needs feature level 8.
+	// KeepNamespace Keep the namespace with its content in every cluster that the cloud leaves. With it, `terminate` is also accepted while the cloud is Terminating.
 	KeepNamespace KeepNamespace `form:"keepNamespace,omitempty" json:"keepNamespace,omitempty,omitzero"`
 
 	// DeleteNamespace Delete the namespace even if it has volume claims, in every cluster that the cloud leaves. A namespace that an operator asked to keep, that another cloud uses, or that Keysteward did not create still stays. With it, `terminate` is also accepted while the cloud is Terminating. Needs feature level 14.

@@ -52,8 +52,8 @@ func (o Overview) Verdict() Verdict {
 		v.Concern = "1 thing needs attention"
 	case o.Attention.Total > 1:
 		v.Concern = fmt.Sprintf("%d things need attention", o.Attention.Total)
-	case o.validatorConcern() != "":
-		v.Concern = o.validatorConcern()
+	case o.Validators.Concern != "":
+		v.Concern = o.Validators.Concern
 	case o.Cluster.Leader == "" || slices.ContainsFunc(o.Cluster.Members, isUnready):
 		v.Level = VerdictNotice
 		v.Concern = "Not all nodes are ready"
@@ -65,15 +65,6 @@ func (o Overview) Verdict() Verdict {
 
 // Concern returns the headline of [Overview.Verdict], or "" if everything is healthy.
 func (o Overview) Concern() string { return o.Verdict().Concern }
-
-// validatorConcern falls back to the rows, because servers before 0.11.0 count no validators.
-func (o Overview) validatorConcern() string {
-	missesDuties := func(r EpochRow) bool { return r.Object.Health.State.Rank() <= HealthStateDegraded.Rank() }
-	if o.Validators == (ValidatorCounts{}) && slices.ContainsFunc(o.Grid.Rows, missesDuties) {
-		return "Not all validators work"
-	}
-	return o.Validators.Concern
-}
 
 func (o Overview) validatorCounts() string {
 	var parts []string

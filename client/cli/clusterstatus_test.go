@@ -15,7 +15,7 @@ func TestClusterStatusShowsHealth(t *testing.T) {
 	t.Parallel()
 	const (
 		ready = `"ready":true,"checks":[{"name":"disk","ok":true,"detail":"9 MiB of 10 MiB free"}]`
-		full  = `"checks":[{"name":"disk",` +
+		full  = `"disk":{"low":true},"checks":[{"name":"disk",` +
 			`"detail":"disk of /d is nearly full"},{"name":"unsealed","detail":"no key"}]`
 		noLeader = `"checks":[{"name":"leader","detail":"no leader known"}]`
 	)
@@ -52,13 +52,6 @@ func TestClusterStatusShowsHealth(t *testing.T) {
 			},
 			ExitOK,
 			[]string{`n0 +leader +disk-full `, `n1 +voter +disk-hangs `, `n2 +voter +not-ready `},
-		},
-		"disk of an older node hangs": {
-			"n0",
-			[3]wire.Node{},
-			[3]string{ready, `"checks":[{"name":"disk","detail":"disk of /d hangs: no answer for 3s"}]`, ready},
-			ExitOK,
-			[]string{`n1 +voter +disk-hangs `},
 		},
 		"no quorum": {"n0", [3]wire.Node{1: silent, 2: silent}, [3]string{ready}, ExitFailure, []string{"NO QUORUM"}},
 		"no leader": {

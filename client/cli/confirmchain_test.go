@@ -94,13 +94,6 @@ func TestConfirmChainWarnsOfAHigherJustifiedEpoch(t *testing.T) {
 	}
 }
 
-func TestConfirmChainFailsBelowItsFeatureLevel(t *testing.T) {
-	t.Parallel()
-	sh := at(clienttest.Start(t, 1))
-	sh.rejects(t, "keys history confirm-chain --all --yes", ExitFailure, "needs feature level 11")
-	sh.rejects(t, "keys history confirm-chain --keystores --yes", ExitFailure, "needs feature level 12")
-}
-
 func TestAllocateWarnsOfAFileThatStopsAttestations(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)

@@ -110,18 +110,3 @@ func TestEraseSurvivesALostAnswer(t *testing.T) {
 	}
 	require.Contains(t, at(cluster).prints(t, "keys erase --yes --keystores-opened "+key), "1 key erased")
 }
-
-func TestEraseSaysThatALeaderIsTooOld(t *testing.T) {
-	t.Parallel()
-	cluster, key, _ := withExportedKey(t)
-	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
-		if r.URL.Path != "/v1/key-checks" {
-			return false
-		}
-		clienttest.Problem(w, http.StatusBadRequest, "invalid-field", "must be exit, export, import, move or retire")
-		return true
-	}
-	got := at(cluster).run(t, "keys", "erase", "--yes", "--keystores-opened", key)
-	require.Equal(t, ExitFailure, got.code, got.err)
-	require.Contains(t, got.err, "upgrade all members; nothing was erased")
-}

@@ -51,12 +51,3 @@ func TestGetEventsPrintsEachEventOnce(t *testing.T) {
 		require.Equal(t, 1, strings.Count(w.out.String(), text), text)
 	}
 }
-
-func TestGetEventsExplainsAnOlderServer(t *testing.T) {
-	t.Parallel()
-	cluster := clienttest.Start(t, 1)
-	cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
-		return r.URL.Path == "/v1/activity" && refuse(http.StatusNotFound, "not-found", "no such path")(node, w, r)
-	}
-	at(cluster).rejects(t, "get events", 1, "servers before 0.10.0 cannot list events")
-}

@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/node/test/porttest"
 )
@@ -289,9 +288,8 @@ func TestDescribeWorksIfItsAdviceFails(t *testing.T) {
 		return true
 	}
 	for wantText, answer := range map[string]func(int, http.ResponseWriter, *http.Request) bool{
-		"this needs servers of version 0.10.0": refuse(http.StatusNotFound, client.TypeNotFound, "no such path"),
-		"not for you":                          refuse(http.StatusForbidden, "forbidden", "not for you"),
-		"no server answered in time":           hang,
+		"not for you":                refuse(http.StatusForbidden, "forbidden", "not for you"),
+		"no server answered in time": hang,
 	} {
 		t.Run(wantText, func(t *testing.T) {
 			t.Parallel()

@@ -1,10 +1,8 @@
 package cli
 
 import (
-	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -109,22 +107,6 @@ func TestFailedLoginChangesNothing(t *testing.T) {
 	sh.rejects(t, "login "+closedPort(t), ExitUsage, "give it as --server")
 	sh.rejects(t, "login kst_abc", ExitUsage, "this is a token")
 	sh.prints(t, "keys list")
-}
-
-func TestLoginToAnOlderServer(t *testing.T) {
-	t.Parallel()
-	cluster := clienttest.Start(t, 1)
-	cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
-		return slices.Contains([]string{"/v1/session", "/v1/overview", "/v1/events"}, r.URL.Path) &&
-			refuse(404, "not-found", "no route")(node, w, r)
-	}
-	sh := at(cluster).export("CONFIG=" + filepath.Join(t.TempDir(), "config"))
-	sh.rejects(t, "login --token-file "+writeFile(t, "wrong"), ExitFailure, "401")
-	require.Equal(t, "logged in; current context: 127.0.0.1\n", sh.prints(t, "login"))
-	sh.rejects(t, "status", ExitFailure, "use keysteward cluster status")
-	w := sh.watch(t, "assignments --watch", "0 keys")
-	giveKeys(t, cluster, "late", 1)
-	w.await("late")
 }
 
 func TestContextOfAKubeconfig(t *testing.T) {

@@ -112,20 +112,15 @@ func TestExportNamesAPauseAndRespectsTheBan(t *testing.T) {
 
 func TestExitsOfAPoolAreSignedInOneBatch(t *testing.T) {
 	t.Parallel()
-	for _, older := range []bool{false, true} {
-		cluster, sh := withPool(t)
-		paidKeys(t, cluster, 4)
-		var requests atomic.Int32
-		cluster.Intercept = func(_ int, _ http.ResponseWriter, r *http.Request) bool {
-			if strings.Contains(r.URL.Path, "exit") {
-				requests.Add(1)
-			}
-			if older && (r.URL.Path == "/v1/exit-previews" || r.URL.Path == "/v1/signed-exits") {
-				r.URL.Path = "/v1/unknown"
-			}
-			return false
+	cluster, sh := withPool(t)
+	paidKeys(t, cluster, 4)
+	var requests atomic.Int32
+	cluster.Intercept = func(_ int, _ http.ResponseWriter, r *http.Request) bool {
+		if strings.Contains(r.URL.Path, "exit") {
+			requests.Add(1)
 		}
-		require.Contains(t, sh.prints(t, "keys exit --pool acme --yes --out "+t.TempDir()), "4 signed exits")
-		require.Equal(t, map[bool]int32{false: 2, true: 1 + 2*4}[older], requests.Load())
+		return false
 	}
+	require.Contains(t, sh.prints(t, "keys exit --pool acme --yes --out "+t.TempDir()), "4 signed exits")
+	require.EqualValues(t, 2, requests.Load())
 }

@@ -93,16 +93,8 @@ func TestDepositsResumeAsksAboutSeveralStops(t *testing.T) {
 			require.NoError(t, json.NewEncoder(w).Encode(page))
 		case r.Method != http.MethodPost:
 			return false
-		case seen.Reason != "":
-			w.Header().Set("Content-Type", "application/problem+json")
-			w.WriteHeader(http.StatusBadRequest)
-			writeAnswer(w, wire.Problem{
-				RequestID: "1",
-				Status:    http.StatusBadRequest,
-				Type:      "invalid-field",
-				Field:     "reason",
-			})
 		default:
+			require.Equal(t, "wallet; also: fork", seen.Reason)
 			resumed.Add(1)
 			w.WriteHeader(http.StatusNoContent)
 		}

@@ -33,13 +33,8 @@ type clientRequest struct {
 
 // recordRequest records a request of the validator client.
 func (s *shareReporter) recordRequest(r clientRequest) {
-	attestation := r.kind == attestationType
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.attested = s.attested || attestation
-	if attestation && r.served && s.waiting[r.key] {
-		s.waiting[r.key] = false
-	}
 	s.findings.Registers = s.findings.Registers || (r.kind == registrationType && r.served)
 	namesRecipient := r.kind == registrationType || r.kind == preferencesType
 	if namesRecipient && r.refused && sortedContains(s.loaded, r.key) {

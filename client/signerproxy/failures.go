@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"strings"
 	"sync"
 	"time"
 
@@ -34,13 +33,6 @@ func parseFailure(body []byte) wire.SignerFailure {
 }
 
 func parseReason(body []byte) string { return parseFailure(body).Message }
-
-func isLostRace(f wire.SignerFailure) bool {
-	if f.Reason == "" { // The node has an older version.
-		return strings.Contains(f.Message, wire.LostRacePhrase)
-	}
-	return f.Reason == wire.ReasonLostRace
-}
 
 // fail logs an error of the proxy itself and sends it to the validator client.
 func (p *Proxy) fail(w http.ResponseWriter, r *http.Request, status int, err error) {

@@ -23,6 +23,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/node/reload"
 )
@@ -229,7 +230,7 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 	a, err := p.askInTurn(ctx, r, body, m)
 	signed := err == nil && a.status == http.StatusOK
 	refused := err == nil && a.status == http.StatusPreconditionFailed
-	lostRace := refused && isLostRace(parseFailure(a.body))
+	lostRace := refused && parseFailure(a.body).Reason == wire.ReasonLostRace
 	if p.reporter != nil && r.Method == http.MethodPost {
 		p.reporter.recordRequest(clientRequest{
 			key:     "0x" + strings.TrimPrefix(strings.ToLower(r.PathValue("identifier")), "0x"),

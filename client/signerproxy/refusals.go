@@ -31,7 +31,7 @@ func kindOf(r *http.Request, a *answer) replyKind {
 	}
 	f := parseFailure(a.body)
 	// Decide whether the refusal may protect a stake. Status 412 counts even without a reason,
-	// because nodes up to version 0.5.0 send none. With other statuses, a reason counts only if it
+	// because a gateway may have replaced the body. With other statuses, a reason counts only if it
 	// comes from Keysteward, because other programs, such as Kubernetes, also send a "reason"
 	// field.
 	mayProtect := a.status == http.StatusPreconditionFailed || (a.isFromKeysteward() && f.Reason != "")
@@ -107,8 +107,7 @@ func (a *answer) isFromKeysteward() bool {
 }
 
 // isSignersFailure distinguishes a signer's error from a gateway's, which may be JSON with a code
-// too. Old signers, and signers that have not joined a cluster, send no identifying header, so they
-// can be recognized only by the body.
+// too. If the identifying headers are missing, a signer can be recognized only by the body.
 func (a *answer) isSignersFailure(f wire.SignerFailure) bool {
 	repeatsMessage := f.Error != "" && f.Error == f.Message
 	hasOurReason := signerreason.Code(f.Reason).Class() == signerreason.Local

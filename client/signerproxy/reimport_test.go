@@ -79,7 +79,6 @@ func TestTekuGetsOneSecondImport(t *testing.T) {
 		l.requireSettings("0xfee", "60", "hello")
 		require.Empty(t, l.runTo(80))
 		require.Empty(t, l.reportNow, "the loaded keys never changed")
-		require.False(t, l.waiting["0xb"])
 	})
 }
 

@@ -95,16 +95,9 @@ type shareReporter struct {
 	current bool
 	// loaded lists the keys that the client has, in sorted order.
 	loaded []string
-	// waiting is true for each key that has had no successful attestation request since it was
-	// loaded. Like attested, it exists for backward compatibility: Keysteward nodes built from
-	// commit 9b7ab5f5 need both in the proxy's reports. Newer nodes count the signatures
-	// themselves.
-	waiting map[string]bool
 	// loadedVersion is a hash of loaded, and leaderVersion is the hash of the list that the leader
 	// has. Reports include the list of keys only while the two differ.
 	loadedVersion, leaderVersion string
-	// attested is true if the client has requested an attestation since the last successful report.
-	attested bool
 	// refusedKeys has the loaded keys whose registration was refused, until their settings are
 	// queued to be written again.
 	refusedKeys map[string]bool
@@ -262,7 +255,6 @@ func (s *shareReporter) report(ctx context.Context) {
 	hasShare := !down && answer.ShareVersion != ""
 	s.current = hasShare && answer.LoadedVersion == r.LoadedVersion
 	if err != nil {
-		s.attested = s.attested || r.Attested
 		// A busy leader may have had no time to process the list of keys. Omit the list from the
 		// next report, so that the pod does not seem silent.
 		s.leaderVersion = s.loadedVersion
@@ -298,7 +290,6 @@ func (s *shareReporter) nextReport() wire.PoolPodReport {
 		State:         wire.PoolPodReportStateClientUp,
 		ShareVersion:  s.share.ShareVersion,
 		LoadedVersion: s.loadedVersion,
-		Attested:      s.attested,
 		Client:        s.findings,
 	}
 	switch {
@@ -309,15 +300,6 @@ func (s *shareReporter) nextReport() wire.PoolPodReport {
 	}
 	if s.leaderVersion != s.loadedVersion {
 		r.Loaded = s.loaded
-	}
-	// Waiting is a bitmap with one bit for each loaded key. It and Attested are sent for older
-	// nodes (commit 9b7ab5f5), which do not count signatures themselves.
-	r.Waiting = make([]byte, (len(s.loaded)+7)/8)
-	s.attested = false
-	for i, key := range s.loaded {
-		if s.waiting[key] {
-			r.Waiting[i/8] |= 1 << (i % 8)
-		}
 	}
 	return r
 }
@@ -361,14 +343,8 @@ func (s *shareReporter) setLoaded(keys []string) {
 	if slices.Equal(keys, s.loaded) {
 		return
 	}
-	waiting := make(map[string]bool, len(keys))
-	for _, key := range keys {
-		waits, known := s.waiting[key]
-		waiting[key] = waits || !known
-	}
 	maps.DeleteFunc(s.reimport.lastSync, func(key string, _ time.Time) bool { return !sortedContains(keys, key) })
 	s.loaded = keys
-	s.waiting = waiting
 	s.loadedVersion = ""
 	if len(keys) > 0 {
 		sum := sha256.Sum256([]byte(strings.Join(keys, "")))

@@ -3,7 +3,6 @@ package signerproxy
 import (
 	"fmt"
 	"net/http"
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -96,7 +95,7 @@ func TestRefusedPodSaysWhyAndStopsAtOnce(t *testing.T) {
 	require.Len(t, p.client.keys, 1)
 }
 
-func TestKeyWaitsForItsAttestation(t *testing.T) {
+func TestLostRaceIsNoFailure(t *testing.T) {
 	t.Parallel()
 	p := newPod(t, "0xa", "0xb", "0xc", "0xd").start()
 	p.awaitKeys("0xa", "0xb", "0xc", "0xd")
@@ -108,10 +107,8 @@ func TestKeyWaitsForItsAttestation(t *testing.T) {
 	sign("0xa", `{"type":"RANDAO_REVEAL"}`, http.StatusOK, "0x51")
 	sign("0xb", attestation, http.StatusPreconditionFailed, "another chain")
 	sign("C", attestation, http.StatusOK, "0x51")
-	// an older node
-	sign("0xd", attestation, http.StatusPreconditionFailed, `{"code":412,"message":"signature refused: lost race: …"}`)
-	p.await("the bits", func() bool { return slices.Equal(p.leader.last.Waiting, []byte{0b0011}) })
-	require.EqualValues(t, 1, p.failures.byStatus[http.StatusPreconditionFailed].total, "a lost race is no failure")
+	sign("0xd", attestation, http.StatusPreconditionFailed, `{"code":412,"reason":"lost-race"}`)
+	require.EqualValues(t, 1, p.failures.byStatus[http.StatusPreconditionFailed].total)
 }
 
 func TestStoppedPodSignsUntilItIsCovered(t *testing.T) {

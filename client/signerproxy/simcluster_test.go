@@ -269,8 +269,6 @@ func (s *simulation) report(ctx context.Context, p *simPod, r wire.PoolPodReport
 		LoadedVersion: r.LoadedVersion,
 		Pod:           p.id,
 		MaxKeys:       uint32(len(s.keys)),
-		SendsAnswers:  true,
-		SendsBlocks:   true,
 	}
 	for _, key := range r.Loaded {
 		report.Loaded = append(report.Loaded, s.parsed[key])

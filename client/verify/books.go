@@ -47,9 +47,6 @@ func ReadBooks(ctx context.Context, c *client.Client) (*Books, error) {
 		b.Keys = append(b.Keys, k)
 	}
 	for s, err := range c.StakeChanges(ctx) {
-		if client.IsType(err, client.TypeNotFound) {
-			break // An older server has no stake changes.
-		}
 		if err != nil {
 			return nil, err
 		}

@@ -90,9 +90,6 @@ func (c *clusterConnection) readCatalog(ctx context.Context) (*apiresources.Cata
 func (w *clusterWorker) remarks(
 	ctx context.Context, c *clusterConnection, view *fsm.View, row *fsmpb.Certificate, n *core.Namespace,
 ) []string {
-	if !fsm.LiveChanges(view.Meta()) {
-		return nil
-	}
 	list := slices.Concat(w.teamFullRemarks(row), w.labelRemarks(view, cloudOf(view, row), n),
 		c.mismatches(ctx, view, row))
 	return list[:min(len(list), maxRemarks)]

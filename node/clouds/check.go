@@ -9,7 +9,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 	"github.com/keysteward/keysteward/node/sleep"
@@ -153,8 +152,6 @@ func (w *clusterWorker) checkCredential(
 		return err
 	case errors.Is(err, errNotSigned) && before == fsmpb.UserCredential_USER_CREDENTIAL_CERTIFICATE:
 		return reasonErrorf(CodeSignerSilent, "%v, although it did before: check kube-controller-manager", err)
-	case !fsm.LiveChanges(w.session.View().Meta()):
-		return reasonErrorf(CodeSignerSilent, "%v: upgrade all members to use tokens instead", err)
 	}
 	r.Notes = append(r.Notes, "certificates do not work: "+err.Error())
 	r.Problems, err = c.missingRights(ctx, tokenRights)

@@ -11,7 +11,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 	"github.com/keysteward/keysteward/node/sleep"
@@ -169,12 +168,8 @@ func (w *clusterWorker) recordHealth(ctx context.Context, version string, why re
 	return w.observeCluster(ctx, &fsmpb.ObserveCluster{Health: health}) == nil
 }
 
-// observeCluster records facts about the Kubernetes cluster in the replicated state. It does
-// nothing until the feature level shows that all members support this command.
+// observeCluster records facts about the Kubernetes cluster in the replicated state.
 func (w *clusterWorker) observeCluster(ctx context.Context, seen *fsmpb.ObserveCluster) error {
-	if !fsm.LiveChanges(w.session.View().Meta()) {
-		return nil
-	}
 	seen.Provider = w.key.provider
 	seen.Cluster = w.key.name
 	_, err := w.session.Propose(ctx, &fsmpb.Command{

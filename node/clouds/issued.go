@@ -8,7 +8,6 @@ import (
 
 	certificates "k8s.io/api/certificates/v1"
 
-	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 	"github.com/keysteward/keysteward/node/failpoint"
@@ -77,9 +76,7 @@ func (r *csrTask) issued(
 	o.Serial = leaf.Serial
 	o.NotBeforeWallMs = leaf.NotBefore.UnixMilli()
 	o.NotAfterWallMs = leaf.NotAfter.UnixMilli()
-	if fsm.LiveChanges(r.worker.session.View().Meta()) {
-		o.RenewWallMs = earliestRenewal(r.worker.cfg.Now(), leaf.NotAfter).UnixMilli()
-	}
+	o.RenewWallMs = earliestRenewal(r.worker.cfg.Now(), leaf.NotAfter).UnixMilli()
 	attrs := r.logAttrs("user", r.wanted.CommonName, "serial", leaf.Serial, "until", leaf.NotAfter,
 		"request", r.wanted.Name)
 	storing, span := r.startSpan(ctx, "certificate stored")

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
@@ -19,9 +18,6 @@ import (
 // succeeds, it skips the remaining certificates of the same issuer.
 func (w *clusterWorker) checkLogins(ctx context.Context, c *clusterConnection) error {
 	view := w.session.View()
-	if !fsm.LiveChanges(view.Meta()) {
-		return nil
-	}
 	rows := slices.SortedFunc(view.CertificatesOn(w.key.provider, w.key.name), func(a, b *fsmpb.Certificate) int {
 		return cmp.Compare(a.GetNotBeforeWallMs(), b.GetNotBeforeWallMs())
 	})

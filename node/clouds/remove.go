@@ -68,7 +68,7 @@ func (w *clusterWorker) removalObservation(
 	view *fsm.View, row *fsmpb.Certificate, kept string,
 ) *fsmpb.CertificateObservation {
 	o := newObservation(row, fsmpb.CertificateObservation_KIND_REMOVED, reason{})
-	if kept != "" && fsm.LiveChanges(view.Meta()) && !w.hasOtherReference(view, row) {
+	if kept != "" && !w.hasOtherReference(view, row) {
 		o.Remarks = []string{
 			truncateDetail("namespace " + cloudOf(view, row).GetNamespace() + " was kept with its content: " + kept),
 		}

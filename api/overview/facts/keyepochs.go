@@ -37,7 +37,7 @@ func (f KeyEpochs) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // KeyOnChain asks the leader for the key's recent results on the chain. It returns no results if
-// the request fails, for example because the leader runs version 0.9.0.
+// the request fails.
 func (s *Sources) KeyOnChain(k *fsmpb.Key) watcher.RecentDuties {
 	if len(s.Reports.chainEpochs()) == 0 || k.GetValidatorStatus() == "" {
 		return watcher.RecentDuties{}

@@ -46,7 +46,7 @@ func restoreDialog(r Request) (*Dialog, error) {
 		return nil, problem.New(problem.NotFound, "no restore is waiting for confirmation")
 	}
 	number := httpserver.Int(r.View.Meta().GetRestore().GetNumber())
-	confirmation := wire.RestoreWord{Number: number, ValidatorsStopped: true, HoldDeposits: r.View.CanHoldPayments()}
+	confirmation := wire.RestoreWord{Number: number, ValidatorsStopped: true, HoldDeposits: true}
 	payments := "It also pays deposits again."
 	if confirmation.HoldDeposits {
 		payments = "It makes no new deposits or stake changes until you also resume deposits."

@@ -43,12 +43,7 @@ func DryRun(ctx context.Context, c *client.Client, plans []*Plan, warn func(stri
 		}
 		clouds = append(clouds, cloud)
 	}
-	err := sendDryRun(ctx, c, clouds, warn)
-	if client.IsType(err, client.TypeNotFound) {
-		warn("the servers are too old to check clouds in a dry run, so they may still reject them when you apply")
-		return nil
-	}
-	return err
+	return sendDryRun(ctx, c, clouds, warn)
 }
 
 // requests returns what [Plan.Apply] would send.

@@ -213,8 +213,7 @@ func deletionTerms(o client.ActOptions, s wire.LogicalCloudSpec) string {
 func (p *Plan) compareCloud() {
 	wanted := p.wanted.object()
 	if len(wanted.Spec.Identities) == 0 && len(p.old.Spec.Identities) > 0 {
-		// The server keeps the identities if the field is absent, and older servers refuse it if it
-		// is present.
+		// The server keeps the identities if the field is absent.
 		wanted.Spec.Identities = map[string]wire.CloudIdentity{}
 	}
 	if p.state == "" {

@@ -178,15 +178,11 @@ func (f *File) finish(
 
 // command returns the command that replaces the state of this view.
 func (f *File) command(view *fsm.View, id string, opts Options) *fsmpb.FinishRestore {
-	c := &fsmpb.FinishRestore{
+	return &fsmpb.FinishRestore{
 		RestoreId: id, Sha256: f.Trailer.SHA256, MadeWallMs: f.Manifest.MadeAt.UnixMilli(), Index: f.Manifest.Index,
 		ClusterId: f.Manifest.ClusterID, Force: opts.Force, Replaces: opts.Replace,
+		RemovedKeks: seal.RemovalsOf(view).Since(f.removals), KeepRemovedKeks: opts.KeepRemovedKEKs,
 	}
-	if view.KeepsRevocations() {
-		c.RemovedKeks = seal.RemovalsOf(view).Since(f.removals)
-		c.KeepRemovedKeks = opts.KeepRemovedKEKs
-	}
-	return c
 }
 
 // errStagingDropped means that the restore failed because of a leader change. A backup is uploaded

@@ -76,7 +76,7 @@ func (g *Genesis) Record(ctx context.Context, s keystate.Session) error {
 		cmd := &fsmpb.Command{
 			Caller: fsmpb.ControllerCaller("genesis"), Body: fsmpb.BodyOf(observed),
 		}
-		if observed.GetGenesisTime() == 0 || s.View().Accepts(cmd) != nil {
+		if observed.GetGenesisTime() == 0 {
 			continue
 		}
 		if _, err := s.Propose(ctx, cmd); err != nil {

@@ -102,10 +102,8 @@ func TestGenesisIsRecordedAfterTheUpgrade(t *testing.T) {
 	timetest.Run(t, func(t *testing.T) {
 		state := fsmtest.New("c")
 		g, _ := genesisOn(t, 100, 100)
-		g.lead(t, state)
-		require.Zero(t, recordedGenesis(state.View()))
-		require.Nil(t, g.Others(state.View()))
 		state.RaiseFeatureLevel()
+		require.Nil(t, g.Others(state.View()))
 		g.lead(t, state)
 		require.EqualValues(t, 100, recordedGenesis(state.View()))
 	})

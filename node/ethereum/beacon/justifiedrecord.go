@@ -74,9 +74,6 @@ func (r *JustifiedRecorder) untilLastThird(slot uint64) time.Duration {
 func (r *JustifiedRecorder) recordVoteSources(
 	ctx context.Context, s keystate.Session, c *beaconapi.Client, votes *confirm.VoteReader,
 ) error {
-	if isAccepted := s.View().Accepts(fsmpb.NewCommand(&fsmpb.ObserveJustified{})) == nil; !isAccepted {
-		return nil
-	}
 	// A node that syncs or is optimistic counts too: the pods' nodes may have accepted its chain.
 	answered := func(err error) bool { return err == nil || errors.Is(err, beaconapi.ErrOptimistic) }
 	// The head is read first, so that the checkpoints are at least as new as the head.

@@ -124,12 +124,3 @@ func TestHighestJustifiedEpochIsRecorded(t *testing.T) {
 		})
 	}
 }
-
-func TestJustifiedEpochIsNotProposedBelowItsLevel(t *testing.T) {
-	t.Parallel()
-	timetest.Run(t, func(t *testing.T) {
-		state := fsmtest.New("c")
-		recordJustified(t, state, func(*beacontest.Node) {})
-		require.Zero(t, state.View().HighestJustified())
-	})
-}

@@ -170,6 +170,7 @@ func TestEventsAreReadIfTheBeaconStateLacksDeposits(t *testing.T) {
 func TestCompleteIndexNeedsTheBeaconNodeOnlyForPrunedBlocks(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1)
+	s.raiseLevel()
 	s.cfg.IndexFile = filepath.Join(t.TempDir(), "index")
 	d := s.controller()
 	s.runUntilStable(d, s.Begin())

@@ -14,12 +14,12 @@ import (
 )
 
 // racingScene has a deposit that is signed, and reaches the chain only after what before does.
-func racingScene(t *testing.T, level uint32, before func(*scene)) *scene {
+func racingScene(t *testing.T, before func(*scene)) *scene {
 	t.Helper()
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) {
 		cfg.Withdrawal = Withdrawal{Kind: Address, To: [20]byte{0xaa}}
 	})
-	s.Propose(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: level}))
+	s.raiseLevel()
 	s.Ask("a", 1)
 	s.mine()
 	s.Front.Refusing(func(c chaintest.Call) bool { return c.Method == "eth_sendRawTransaction" })
@@ -47,7 +47,7 @@ func (f *failingSession) Propose(ctx context.Context, cmd *fsmpb.Command) (any, 
 func TestFrontRunKeyIsRetiredAndStopsDeposits(t *testing.T) {
 	t.Parallel()
 	chaintest.OnEachFork(t, func(t *testing.T, c *chaintest.Chain) {
-		s := racingScene(t, fsm.FeatureLevel, func(s *scene) { s.toppedUp(0); s.deposited(0) })
+		s := racingScene(t, func(s *scene) { s.toppedUp(0); s.deposited(0) })
 		key := s.pubkey(0)
 		d := s.controller()
 		crashing := &failingSession{Session: s.Begin()}
@@ -81,17 +81,14 @@ func TestOnlyAValidEarlierDepositRetiresAKey(t *testing.T) {
 	t.Parallel()
 	nothing := func(*scene) {}
 	for name, c := range map[string]struct {
-		level         uint32
 		before, after func(*scene)
-		reason        string
 	}{
-		"invalid signature": {fsm.FeatureLevel, func(s *scene) { s.toppedUp(0) }, nothing, ""},
-		"after ours":        {fsm.FeatureLevel, nothing, func(s *scene) { s.deposited(0) }, ""},
-		"during an upgrade": {4, func(s *scene) { s.deposited(0) }, nothing, fsm.RetiredOperator},
+		"invalid signature": {func(s *scene) { s.toppedUp(0) }, nothing},
+		"after ours":        {nothing, func(s *scene) { s.deposited(0) }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := racingScene(t, c.level, c.before)
+			s := racingScene(t, c.before)
 			d := s.controller()
 			leader := s.Begin()
 			key := s.pubkey(0)
@@ -99,7 +96,7 @@ func TestOnlyAValidEarlierDepositRetiresAKey(t *testing.T) {
 			s.mine()
 			c.after(s)
 			s.runUntilStable(d, leader)
-			require.Equal(t, c.reason, s.Machine.View().Key(key[:]).GetRetiredReason())
+			require.Empty(t, s.Machine.View().Key(key[:]).GetRetiredReason())
 			require.Len(t, s.Machine.View().Allocation("default", "a").GetKeys(), 1)
 		})
 	}
@@ -108,7 +105,7 @@ func TestOnlyAValidEarlierDepositRetiresAKey(t *testing.T) {
 // An earlier version let the deposit become final.
 func TestFrontRunKeyOfAPodIsRetired(t *testing.T) {
 	t.Parallel()
-	s := racingScene(t, fsm.FeatureLevel, func(s *scene) { s.deposited(0) })
+	s := racingScene(t, func(s *scene) { s.deposited(0) })
 	d := s.controller()
 	leader := s.Begin()
 	key := s.pubkey(0)

@@ -95,7 +95,7 @@ func (it *depositIteration) searchGenesis(ctx context.Context) error {
 		it.genesis = genesisSearch{restore: restore}
 	}
 	isUseful := !it.genesis.done && !it.indexed && !it.isSeedSearched(view, nil)
-	isPossible := view.Secret(fsm.SecretSeed) != nil && !view.RestoreOpen() && canAdoptMore(view)
+	isPossible := view.Secret(fsm.SecretSeed) != nil && !view.RestoreOpen()
 	if !isUseful || !isPossible {
 		return nil
 	}

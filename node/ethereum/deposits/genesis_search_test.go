@@ -15,7 +15,6 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/fsmtest"
 	"github.com/keysteward/keysteward/node/ethereum/chaintest"
-	"github.com/keysteward/keysteward/node/ethereum/statetest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/test/logtest"
 )
@@ -103,7 +102,6 @@ func TestGenesisSearchDecryptsTheSeedOnlyIfNeeded(t *testing.T) {
 		"the events were searched": {searched: true},
 		"no beacon node":           {change: func(g *genesisScene) { g.cfg.HeadValidators = nil }},
 		"an open restore":          {change: func(g *genesisScene) { g.restore(g.backup()) }},
-		"too low a feature level":  {change: func(g *genesisScene) { g.Cluster = statetest.NewCluster(g.t) }},
 		"no seed": {change: func(g *genesisScene) {
 			g.State = fsmtest.New("c")
 			g.raiseLevel()

@@ -39,7 +39,7 @@ func (it *depositIteration) retireForeign(ctx context.Context) error {
 		case err != nil:
 			return err
 		case at == nil:
-		case old && len(d.GetLosses()) == 0 && canAdoptMore(view):
+		case old && len(d.GetLosses()) == 0:
 			existing = append(existing, &fsmpb.FoundKey{
 				Pubkey: d.GetPubkey(),
 				Index:  view.Key(d.GetPubkey()).GetIndex(),

@@ -205,7 +205,7 @@ func startIndexRanges(starts []uint64) []indexRange {
 // because each key is checked before its deposit is signed.
 func (it *depositIteration) searchStartIndexes(ctx context.Context) error {
 	view := it.session.View()
-	if len(it.startRanges) == 0 || !it.indexed || !it.isSeedSearched(view, it.chain.Genesis) || !canAdoptMore(view) {
+	if len(it.startRanges) == 0 || !it.indexed || !it.isSeedSearched(view, it.chain.Genesis) {
 		return nil
 	}
 	seed, err := it.seed(ctx)
@@ -252,10 +252,6 @@ func (it *depositIteration) searchStartIndexesNext(ctx context.Context, seed *va
 	}
 	r.from = indexes[len(indexes)-1] + 1
 	return nil
-}
-
-func canAdoptMore(view *fsm.View) bool {
-	return view.Accepts(fsmpb.NewCommand(&fsmpb.AdoptMoreKeys{})) == nil
 }
 
 // adoptMore records keys that have an existing deposit but that searchSeed did not find. The keys

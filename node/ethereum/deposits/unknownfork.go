@@ -13,9 +13,6 @@ import (
 // version does not know.
 func (it *depositIteration) stopAtUnknownFork(ctx context.Context) error {
 	view := it.session.View()
-	if view.Meta().GetFeatureLevel() < fsm.RevocationLevel {
-		return nil // checkForks holds the deposits back instead.
-	}
 	for _, fork := range it.unconfirmedForks(view) {
 		address := it.cfg.Funding.Address()
 		_, err := it.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.StopAccount{

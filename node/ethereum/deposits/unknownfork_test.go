@@ -51,21 +51,3 @@ func TestUnknownForkStopsDepositsOnceUntilTheyAreResumed(t *testing.T) {
 	require.Contains(t, s.Detail(), "Izar")
 	require.NoError(t, s.Machine.View().Check())
 }
-
-func TestUnknownForkHoldsDepositsBelowItsLevel(t *testing.T) {
-	t.Parallel()
-	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) {
-		cfg.CheckForks = func() watcher.ForkCheck {
-			return watcher.ForkCheck{Asked: true, Answered: true, Unknown: []string{"Heze"}}
-		}
-	})
-	s.Ask("a", 1)
-	d := s.controller()
-	leader := s.Begin()
-	for range 5 {
-		require.NoError(t, d.iterate(t.Context(), leader))
-		s.mine()
-	}
-	require.Equal(t, string(waiting.UnknownFork), s.Status())
-	require.Equal(t, s.existing, s.Count())
-}

@@ -8,7 +8,6 @@ import (
 	"github.com/ethereum/go-ethereum/common/hexutil"
 	"github.com/ethereum/go-ethereum/rpc"
 
-	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/chain"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
@@ -108,7 +107,7 @@ func (it *depositIteration) finishChange(
 ) error {
 	outcome.Id = s.GetId()
 	outcome.From = s.GetState()
-	if isRequest(s) && it.cfg.Judge != nil && it.view.Meta().GetFeatureLevel() >= fsm.PoolLevel {
+	if isRequest(s) && it.cfg.Judge != nil {
 		outcome.Verdict = fsmpb.Verdict_VERDICT_AWAITED
 	}
 	if _, err := it.session.Propose(ctx, fsmpb.NewCommand(outcome)); err != nil {

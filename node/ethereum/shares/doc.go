@@ -44,10 +44,7 @@
 //	failed  new      The pool has no active keys, and the pod is not  podTracker.applyReport
 //	                 paused.
 //
-// A key is due once the pod has attested with it, or has had it for four epochs. Below feature
-// level 6 the work is not in the log, so a failed pod causes no extra copies. A pod that signs
-// through a node of version 0.3.0 then counts as working if its proxy reports signed
-// attestations, but it covers no key.
+// A key is due once the pod has attested with it, or has had it for four epochs.
 //
 // From both values and the pod's results, podTracker.stateOf derives one [results.State]. The code
 // for access, handover, order and coverage judges another pod only by the rights of that state

@@ -23,7 +23,7 @@ type Answers struct {
 	Epoch uint64                `json:"epoch"`
 	Keys  []validator.PublicKey `json:"keys"`
 	// Signed is false if the requests were refused because another pod was faster. Slot is set for
-	// blocks. Version 0.7.0 sets neither, and reports no blocks.
+	// blocks.
 	Signed bool   `json:"signed,omitempty"`
 	Slot   uint64 `json:"slot,omitempty"`
 }

@@ -46,8 +46,7 @@ type podRecord struct {
 	choice        keyChoice
 
 	results Results
-	// steadyFrom is the epoch since which the pod has worked without a break, and has used only
-	// nodes that report all its requests to the leader.
+	// steadyFrom is the epoch since which the pod has worked without a break.
 	steadyFrom uint64
 	// blocks has the pod's requests for blocks in the last rememberedEpochs, by slot. waitedIn is
 	// the last slot in which such a request could wait for a twin (another pod with the same key).
@@ -166,7 +165,7 @@ func (p *podRecord) recordLoaded(listed map[validator.PublicKey]bool, version st
 // pod, rebuildAssignment accepts only as many as the pod's key limit.
 func (p *podRecord) rebuildAssignment(view *fsm.View, table *assignmentTable, m *fsmpb.PoolPod, epoch uint64) {
 	p.inherited = false
-	worked := p.work == fsmpb.PoolPod_WORK_WORKING || !recordsWork(view)
+	worked := p.work == fsmpb.PoolPod_WORK_WORKING
 	capacityLeft := maxKeysOf(m)
 	due := false
 	attested := false

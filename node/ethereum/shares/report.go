@@ -1,8 +1,6 @@
 package shares
 
 import (
-	"math/bits"
-
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -26,12 +24,6 @@ type Report struct {
 	ShareVersion  string                `json:"shareVersion"`
 	LoadedVersion string                `json:"loadedVersion"`
 	Loaded        []validator.PublicKey `json:"loaded"`
-	// Waiting has one bit for each loaded key, set until the validator client first requests an
-	// attestation with that key. Attested is true if the client has requested an attestation since
-	// the last report. Both fields matter only while some member still runs the older version
-	// 0.3.0.
-	Waiting  []byte `json:"waiting"`
-	Attested bool   `json:"attested"`
 	// Client is read only by the node that receives the report.
 	Client ClientFindings `json:"client,omitzero"`
 
@@ -40,17 +32,12 @@ type Report struct {
 	MaxKeys uint32        `json:"maxKeys"`
 	// MustNotJoin forbids the leader to add the pod to a pool because of this report. The node that
 	// received the report sets it if it has skipped the credential check that joining requires.
-	// Older versions omit it.
 	MustNotJoin bool `json:"mustNotJoin,omitempty"`
 	// IsSlowed means that the caller has used up her allowance of audit records. The node that
 	// received the report sets it.
 	IsSlowed bool `json:"isSlowed,omitempty"`
-	// SendsAnswers is set by the node that received the report. It means that this node tells the
-	// leader which signing requests it has answered, so the leader need not rely on the pod's own
-	// claims. Older versions do not set it.
-	SendsAnswers bool `json:"sendsAnswers,omitempty"`
-	// SendsBlocks means that those answers include the requests for blocks. Version 0.7.0 does not
-	// set it.
+	// SendsBlocks is always set by the node that received the report. Without it, a leader of 0.11.0
+	// does not judge the pod's blocks.
 	SendsBlocks bool `json:"sendsBlocks,omitempty"`
 }
 
@@ -90,26 +77,4 @@ func (r *Report) loadedOfPool(view *fsm.View, pool uint32) map[validator.PublicK
 		}
 	}
 	return listed
-}
-
-// claimsAttestation reports whether the pod itself claims to be attesting: its validator client has
-// just requested an attestation, and at least one loaded key is no longer marked in r.Waiting.
-//
-// The leader falls back on this claim if the pod signs through a member of an older version,
-// because such a member does not report what it has signed. The claim keeps the pod from counting
-// as idle, but does not prove that the pod has taken over any key.
-func (r *Report) claimsAttestation(p *podRecord) bool {
-	if !r.Attested {
-		return false
-	}
-	waiting := 0
-	for _, b := range r.Waiting {
-		waiting += bits.OnesCount8(b)
-	}
-	for _, k := range p.keys {
-		if k.loaded {
-			waiting--
-		}
-	}
-	return waiting < 0
 }

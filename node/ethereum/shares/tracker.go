@@ -144,10 +144,6 @@ func isPodPaused(view *fsm.View, m *fsmpb.PoolPod) bool {
 	return view.Pause(inPool) != nil
 }
 
-// recordsWork reports whether the cluster's feature level allows replicating a pod's Work and Group
-// fields.
-func recordsWork(view *fsm.View) bool { return view.Meta().GetFeatureLevel() >= fsm.SafeguardLevel }
-
 // check applies the timeouts of pods and commits the resulting changes. A command that fails is
 // repeated by the next check, so only the first failure of a series is logged.
 func (t *podTracker) check(ctx context.Context) {
@@ -376,12 +372,6 @@ func (t *podTracker) applyReport(view *fsm.View, m *fsmpb.PoolPod, r *Report) *f
 		p.rebuildAssignment(view, table, m, t.epochAt(now))
 		t.changes++
 	}
-	if !r.SendsAnswers && !recordsWork(view) && r.claimsAttestation(p) {
-		p.recordAttestations(nil, t.epochAt(now), false)
-	}
-	if !r.SendsBlocks {
-		p.steadyFrom = t.firstProposalEpoch(now)
-	}
 	if isPodPaused(view, m) {
 		p.results.Pause(now)
 		p.work = fsmpb.PoolPod_WORK_FAILED
@@ -389,9 +379,7 @@ func (t *podTracker) applyReport(view *fsm.View, m *fsmpb.PoolPod, r *Report) *f
 		p.work = fsmpb.PoolPod_WORK_UNSPECIFIED
 		p.results.Failed = false
 	}
-	if recordsWork(view) {
-		next.Work = p.work
-		next.Group = r.Group
-	}
+	next.Work = p.work
+	next.Group = r.Group
 	return next
 }

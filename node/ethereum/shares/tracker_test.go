@@ -18,7 +18,7 @@ import (
 
 func TestScalingMissesNoDuty(t *testing.T) {
 	t.Parallel()
-	for _, level := range []uint32{fsm.PoolLevel, fsm.FeatureLevel} {
+	for _, level := range []uint32{fsm.NetworkChangeLevel, fsm.FeatureLevel} {
 		for copies := 1; copies <= 2; copies++ {
 			w := newPool(t, 24, uint32(copies), level).withPods(2)
 			third := w.join()
@@ -77,7 +77,7 @@ func TestDeadPodLosesItsShare(t *testing.T) {
 
 func TestClientThatCannotSignTakesNothing(t *testing.T) {
 	t.Parallel()
-	for level, state := range map[uint32]string{fsm.PoolLevel: "ready", fsm.FeatureLevel: "failed"} {
+	for _, level := range []uint32{fsm.NetworkChangeLevel, fsm.FeatureLevel} {
 		w := newPool(t, 24, 1, level).withPods(2)
 		bad := w.join()
 		bad.broken = true
@@ -89,7 +89,7 @@ func TestClientThatCannotSignTakesNothing(t *testing.T) {
 			require.False(t, bad.share.Ready)
 			require.Zero(t, w.coverage().Unserved)
 		}
-		require.Equal(t, state, w.stateOf(bad))
+		require.Equal(t, "failed", w.stateOf(bad))
 		bad.broken = false
 		w.run(2)
 		require.True(t, bad.share.Ready)
@@ -259,15 +259,6 @@ func TestFailedPodProposesUntilItsSuccessorCan(t *testing.T) {
 	require.NoError(t, w.check(failed, key, Block))
 	w.run(2)
 	require.ErrorIs(t, w.check(failed, key, Block), fsm.Refused(PodFailed))
-}
-
-func TestPodThatUsesAnOlderNodeWorks(t *testing.T) {
-	t.Parallel()
-	w := newPool(t, 24, 1, fsm.PoolLevel).withPods(2)
-	w.pods[0].usesOldNode = true
-	w.run(6)
-	require.True(t, w.pods[0].share.Ready)
-	require.Zero(t, w.coverage().Unserved)
 }
 
 func TestPodWithEmptyShareBorrowsAKey(t *testing.T) {

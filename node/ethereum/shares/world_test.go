@@ -47,8 +47,6 @@ type client struct {
 	// A broken client asks for no signatures. One that syncs asks for sync messages with all its
 	// keys.
 	dead, broken, syncs bool
-	// A node of version 9b7ab5f5 does not tell the leader what it answers.
-	usesOldNode bool
 }
 
 // newWorld returns a pool of 24 keys with two working pods.
@@ -193,13 +191,12 @@ func (w *world) attest(c *client, key validator.PublicKey, slot uint64) bool {
 			Signers:         []*fsmpb.KeysOfPod{{Pod: c.pod, Pubkeys: [][]byte{key[:]}}},
 		}},
 	})).(fsm.SignatureDecisions)
-	if decisions[0] == nil && !c.usesOldNode {
+	if decisions[0] == nil {
 		w.answer(&Request{Pod: c.pod, Key: key, Kind: Attestation, Slot: slot})
 	}
 	return decisions[0] == nil
 }
 
-// report always claims that the client attests with all its keys, because that must not count.
 func (w *world) report(c *client) {
 	loaded := slices.Collect(maps.Keys(c.from))
 	r := &Report{
@@ -209,10 +206,6 @@ func (w *world) report(c *client) {
 		Group:        c.group,
 		MaxKeys:      c.limit,
 		ShareVersion: c.share.ShareVersion,
-		SendsAnswers: !c.usesOldNode,
-		SendsBlocks:  !c.usesOldNode,
-		Attested:     true,
-		Waiting:      make([]byte, len(loaded)/8+1),
 	}
 	if len(loaded) > 0 {
 		r.LoadedVersion = versionOf(loaded)

@@ -42,9 +42,7 @@ func (s *Signer) checkAccess(ctx context.Context, r *shares.Request) error {
 		return err
 	}
 	checks := s.shareChecks
-	// The leader has a separate endpoint for block proposals. Use it only if the pod is marked as
-	// failed, to stay compatible with a leader of version 0.3.0. That version lacks the
-	// endpoint, but it also never marks a pod as failed.
+	// Only for a failed pod does the answer for a block differ from that for other messages.
 	if r.Kind == shares.Block && s.node.View().PoolPod(r.Pod).GetWork() == fsmpb.PoolPod_WORK_FAILED {
 		checks = s.blockChecks
 	}

@@ -15,8 +15,7 @@ const (
 	// answered.
 	answersEvery = 250 * time.Millisecond
 	// answersAttempts is how many times a node tries to send the leader one list of answered
-	// signing requests. The attempts outlast a leader change. They must be limited, because a
-	// leader that runs Keysteward version 0.3.0 refuses them all.
+	// signing requests. The attempts outlast a leader change.
 	answersAttempts = 8
 )
 

@@ -120,9 +120,6 @@ func (c *client) note(now time.Time, poolHasBuilders bool) (n ClientNote) {
 	}
 	n.GloasEpoch = c.findings.GloasEpoch
 	n.ScheduleUnread = stillReports && n.GloasEpoch == nil
-	if poolHasBuilders && stillReports && !c.findings.Checked {
-		n.BuildersError = "its signer-proxy is older than version 0.7.0"
-	}
 	return n
 }
 

@@ -43,11 +43,6 @@ func TestClientProblemsAreNoted(t *testing.T) {
 			false,
 			ClientNote{},
 		},
-		"its proxy is old": {
-			client{reported: now},
-			true,
-			ClientNote{BuildersError: "its signer-proxy is older than version 0.7.0", ScheduleUnread: true},
-		},
 		"it shows its schedule": {
 			client{reported: now, findings: findings{Checked: true, GloasEpoch: new(uint64(7))}},
 			false,

@@ -135,9 +135,7 @@ func (l *leaderClient) propose(ctx context.Context, c *fsmpb.DecideSignatures) (
 	early := make(map[int]*fsm.Refusal)
 	c, keys := l.withoutEarly(c, now, early)
 	c.SlotMs = uint64(l.chain.SecondsPerSlot) * 1000 //nolint:gosec // positive
-	if l.node.View().Meta().GetFeatureLevel() >= fsm.RevocationLevel {
-		c.GenesisValidatorsRoot = root
-	}
+	c.GenesisValidatorsRoot = root
 	decided := fsm.SignatureDecisions{}
 	if len(c.GetRequests()) > 0 {
 		value, err := l.node.Propose(ctx, fsmpb.NewCommand(c))

@@ -12,7 +12,7 @@ import (
 const disputeFor = 5 * time.Second
 
 // checkRoot fails if a member asks for signatures on a different chain than the leader's. The
-// leader's slots would be wrong for that chain. Members of version 0.6.0 and older name no chain.
+// leader's slots would be wrong for that chain.
 func (l *leaderClient) checkRoot(root []byte) error {
 	if len(root) == 0 || bytes.Equal(root, l.chain.GenesisValidatorsRoot[:]) {
 		return nil

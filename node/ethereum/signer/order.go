@@ -8,8 +8,7 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// orderPath is where a member asks the leader whether a request for a block should wait. Leaders of
-// version 0.7.0 answer 404.
+// orderPath is where a member asks the leader whether a request for a block should wait.
 const orderPath = "/peer/v1/signatures/order"
 
 // orderTimeout limits the wait for the leader's answer, because signing the block in time matters

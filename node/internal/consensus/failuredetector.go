@@ -274,8 +274,7 @@ func (d *failureDetector) noteVerdict() {
 	l := d.leader
 	switch v := d.verdict(); {
 	// With servingMinority, the leader still serves this node, so this node only answers the
-	// pre-votes of others. That verdict may be wrong, because members of older versions never
-	// report that they are served.
+	// pre-votes of others.
 	case !d.isCurrent(), v == healthy, v == servingMinority:
 		l.downSince = time.Time{}
 	case l.downSince.IsZero():

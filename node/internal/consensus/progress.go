@@ -38,7 +38,7 @@ func (r *Raft) ownCommitWait() time.Duration {
 }
 
 // CommitWait returns how long the leader has had entries waiting without a commit. It is 0 if the
-// leader has reported no such wait. Leaders of version 0.6.0 and older never report one.
+// leader has reported no such wait.
 func (r *Raft) CommitWait() time.Duration {
 	if r.State() == raft.Leader {
 		return r.ownCommitWait()

@@ -168,8 +168,7 @@ func poolsWithOtherGasLimit(view *fsm.View, gas uint64) (names []string) {
 func UncheckedForGloas(f *facts.Facts) string {
 	unchecked := []string{
 		"execution clients", "beacon nodes that are not in --beacon-api", "pods without the proxy's --keymanager-url",
-		"the fork schedule of validator clients, " +
-			"except for Lighthouse if the proxy and the nodes run version 0.8.0 or later",
+		"the fork schedule of validator clients, except for Lighthouse",
 		"whether a client signs the fork's messages remotely",
 	}
 	var silent []string

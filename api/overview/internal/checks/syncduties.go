@@ -31,7 +31,7 @@ func syncItem(f *facts.Facts, g watcher.Group) Item {
 		g.MissedSyncMessages, g.SyncMessages+g.MissedSyncMessages, f.Chain.Epoch)
 	it.Action = adviceCheckSyncClient
 	pubkey, err := validator.ParsePublicKey(g.FailingSyncKey)
-	if err != nil { // A leader before version 0.8.0 names no key.
+	if err != nil {
 		return it
 	}
 	it.Command = "keysteward keys show " + pubkey.String()

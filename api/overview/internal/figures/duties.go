@@ -100,9 +100,6 @@ func addDay(f *facts.Facts, d *wire.ChainDuties, first time.Time) {
 	}
 	var day watcher.Counts
 	read := 0
-	// exact becomes false if an hour does not say which epochs it includes, as in reports from
-	// version 0.3.0. The unread epochs cannot be counted then.
-	exact := true
 	for _, h := range f.Chain.Hours {
 		i := int(h.Start.Sub(first) / time.Hour)
 		if i < 0 || i >= facts.HoursOfDay {
@@ -112,10 +109,9 @@ func addDay(f *facts.Facts, d *wire.ChainDuties, first time.Time) {
 		day = day.Plus(h.Counts)
 		d.Since = cmp.Or(d.Since, h.First, h.Start)
 		read += h.Epochs
-		exact = exact && !h.First.IsZero()
 	}
 	d.Day = wire.DutyCounts(day)
-	if epoch := f.Chain.Ended.Sub(f.Chain.Began); exact && read > 0 && epoch > 0 {
+	if epoch := f.Chain.Ended.Sub(f.Chain.Began); read > 0 && epoch > 0 {
 		d.UnreadEpochs = max(0, int(f.Chain.Ended.Sub(d.Since)/epoch)-read)
 	}
 }
@@ -127,9 +123,6 @@ func dutyCounts(f *facts.Facts) (d wire.Duties) {
 	for _, r := range f.Reports {
 		for i := len(d.Hours); r.Signer && i < facts.HoursOfDay; i++ {
 			d.Hours = append(d.Hours, wire.DutyHour{Start: first.Add(time.Duration(i) * time.Hour)})
-		}
-		if r.Signer && r.Runs == nil { // Earlier versions report only their own counts.
-			runs = append(runs, facts.SignerRun{Hours: r.Duties})
 		}
 	}
 	if len(d.Hours) == 0 {

@@ -184,10 +184,7 @@ func (s clusterState) state(node wire.Node) string {
 			failed[check.Name] = check.Detail
 		}
 	}
-	disk := own.Disk
-	if disk == nil {
-		disk = diskOfOlderNode(failed[diskCheck])
-	}
+	disk := cmp.Or(own.Disk, &wire.DiskState{})
 	var states []string
 	add := func(state string, is bool) {
 		if is {
@@ -202,15 +199,6 @@ func (s clusterState) state(node wire.Node) string {
 	add("lagging", node.Lag > laggingEntries)
 	add("not-ready", answered && !own.Ready && len(states) == 0)
 	return cmp.Or(strings.Join(states, ","), "ready")
-}
-
-// diskOfOlderNode derives the disk state from the detail text of a failed disk check. Nodes before
-// version 0.7.0 report only that text.
-func diskOfOlderNode(detail string) *wire.DiskState {
-	return &wire.DiskState{
-		Low:   strings.Contains(detail, format.DiskFull),
-		Hangs: strings.Contains(detail, format.DiskHangs),
-	}
 }
 
 func lagText(node wire.Node) string {

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -51,9 +50,6 @@ func (l *eventFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Clie
 		list, err = l.unseen(ctx, c, maxEvents)
 	}
 	switch {
-	case kit.IsUnknownRoute(err):
-		return errors.New("servers before 0.10.0 cannot list events: upgrade them, " +
-			"or use Activity on the web page, or keysteward audit list as an admin")
 	case err != nil:
 		return err
 	case l.continued && len(list) == 0:

@@ -100,13 +100,6 @@ func (f *loginFlags) run(cmd *cobra.Command, a *kit.App, args []string) error {
 	}
 	return f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
 		session, err := c.Session(ctx)
-		who := fmt.Sprintf(" as %s (%s)", session.Name, session.Role)
-		if client.IsType(err, client.TypeNotFound) {
-			// Older servers have no session endpoint, so a different request is used to check the
-			// credentials.
-			who = ""
-			_, err = c.Cluster(ctx)
-		}
 		if err != nil {
 			return err
 		}
@@ -117,7 +110,8 @@ func (f *loginFlags) run(cmd *cobra.Command, a *kit.App, args []string) error {
 		if f.Quiet {
 			return nil
 		}
-		fmt.Fprintf(cmd.OutOrStdout(), "logged in%s; current context: %s\n", kit.OneLine(who), name)
+		who := fmt.Sprintf("%s (%s)", session.Name, session.Role)
+		fmt.Fprintf(cmd.OutOrStdout(), "logged in as %s; current context: %s\n", kit.OneLine(who), name)
 		if f.sso {
 			printOwnClouds(ctx, cmd, c)
 		}

@@ -44,12 +44,10 @@ test network to mainnet, create a new cluster with a new seed instead. A network
 reset needs a new cluster too.
 
 Steps:
- 1. Finish any upgrade. Below feature level 13, the cluster does not check whether the
-    change could get a key slashed.
- 2. Restart all members with the flags of the right network. The leader refuses a network
+ 1. Restart all members with the flags of the right network. The leader refuses a network
     that contradicts its own flags.
- 3. Run this command. To correct only the genesis time, give just --genesis-time.
- 4. Restart the members that keysteward status names. If it reports source-not-justified
+ 2. Run this command. To correct only the genesis time, give just --genesis-time.
+ 3. Restart the members that keysteward status names. If it reports source-not-justified
     again, repeat keysteward keys history confirm-chain.
 
 For refusals and for a postponed genesis, see "A member has another network" and "The

@@ -202,9 +202,6 @@ func resumePersonCommand(a *kit.App) *cobra.Command {
 person must sign in again. If their computer was stolen, first end its session at the OIDC
 provider.
 
-Below feature level 10, the person's earlier sessions work again until --session-duration
-ends them.
-
 ` + kit.ExitHelp,
 		Example: "  keysteward people resume alice@example.org",
 		RunE:    f.With(a, f.resume),
@@ -223,11 +220,8 @@ func (f *personFlags) resume(ctx context.Context, cmd *cobra.Command, c *client.
 		return err
 	}
 	warnOfOtherSuspensions(ctx, cmd, c, lifted)
-	sessions := "the person must sign in again"
-	if !lifted.SessionsEnded {
-		sessions = "the person's earlier sessions work again, because the cluster is below feature level 10"
-	}
-	f.Done(cmd, kit.Fields{"suspension": lifted}, "the suspension of %s is lifted; %s", personText(lifted), sessions)
+	f.Done(cmd, kit.Fields{"suspension": lifted}, "the suspension of %s is lifted; the person must sign in again",
+		personText(lifted))
 	return nil
 }
 

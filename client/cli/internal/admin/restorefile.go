@@ -165,20 +165,12 @@ func (f *restoreFlags) preview(
 	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, b chosenBackup, out io.Writer,
 ) error {
 	preview, err := f.send(ctx, cmd, a, c, b, true)
-	secrets := discardedSecrets(preview)
-	if refused, ok := errors.AsType[*client.Problem](err); ok && refused.Field == "dryRun" {
-		secrets = []string{
-			"the secrets of all keys that were imported after the backup; the servers are too old to name them",
-		}
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
+	secrets := discardedSecrets(preview)
 	if f.dryRun {
 		kit.SetResult(cmd, preview)
-	}
-	if preview.Changes == nil {
-		fmt.Fprintln(out,
-			"The servers are too old to show what would change in pools, clouds, tokens and key-encryption keys.")
 	}
 	f.printChanges(out, preview)
 	for _, text := range keysOutOfUse(preview) {

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -55,10 +54,6 @@ func (f *statusFlags) remember(event wire.Event) {
 func (f *statusFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client) error {
 	w := cmd.OutOrStdout()
 	o, err := overviewOf(ctx, cmd, c)
-	if client.IsType(err, client.TypeNotFound) {
-		return fmt.Errorf("%w: the server is older than this program: upgrade it, or use keysteward cluster status",
-			err)
-	}
 	if err != nil {
 		return err
 	}

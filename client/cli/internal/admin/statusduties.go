@@ -25,8 +25,7 @@ func dutyCountsText(n wire.DutyCounts) string {
 	return text
 }
 
-// periodText describes the period that the duty counts cover. Older servers do not report when the
-// period starts.
+// periodText describes the period that the duty counts cover.
 func periodText(d wire.ChainDuties) string {
 	text := fmt.Sprintf("within 24 hours, up to epoch %d", d.Epoch)
 	if !d.Since.IsZero() {

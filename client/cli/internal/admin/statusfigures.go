@@ -233,9 +233,7 @@ func (v *statusView) activity() {
 		if e.Refused != "" {
 			refused = "(refused: " + e.Refused + ")"
 		}
-		// Servers before 0.10.0 send no summary.
-		summary := cmp.Or(e.Summary, joinNonEmpty(": ", e.Title, v.memberName(e.Object)))
-		v.summaryLine(label, joinNonEmpty(" ", e.At.Local().Format(time.TimeOnly), summary, refused))
+		v.summaryLine(label, joinNonEmpty(" ", e.At.Local().Format(time.TimeOnly), e.Summary, refused))
 		label = ""
 	}
 }

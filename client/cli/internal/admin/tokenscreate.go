@@ -106,24 +106,12 @@ func (f *tokensCreateFlags) run(ctx context.Context, cmd *cobra.Command, c *clie
 	}
 	created, err := c.CreateToken(ctx, token, grant)
 	if err != nil {
-		return explainUnknownRole(err, grant.Role)
+		return err
 	}
 	if err := f.show(cmd, created, token); err != nil {
 		return f.revokeUnprinted(ctx, c, created.ID, err)
 	}
 	return nil
-}
-
-// explainUnknownRole adds the remedy if a leader before 0.11.0 has rejected the role auditor.
-func explainUnknownRole(err error, role wire.TokenRole) error {
-	p, answered := errors.AsType[*client.Problem](err)
-	if !answered || role != wire.TokenRoleAuditor {
-		return err
-	}
-	if p.Type != "invalid-field" || p.Field != "role" {
-		return err
-	}
-	return fmt.Errorf("%w: the servers have an older version, which lacks the role auditor: upgrade all members", err)
 }
 
 // revokeUnprinted revokes a token that could not be printed, so that a failed command leaves no

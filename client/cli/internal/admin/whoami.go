@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -26,9 +25,6 @@ func WhoamiCommand(a *kit.App) *cobra.Command {
 
 func (l *listing) whoami(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
 	session, err := c.Session(ctx)
-	if client.IsType(err, client.TypeNotFound) {
-		return fmt.Errorf("%w: the server is older than this program: upgrade it", err)
-	}
 	if err != nil {
 		return err
 	}

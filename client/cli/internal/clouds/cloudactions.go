@@ -324,7 +324,7 @@ func (f *cloudActionFlags) showTermination(
 }
 
 // namespaceEffects returns what a termination is about to do to the namespace in each cluster.
-// Older servers cannot preview a termination, so errors are ignored unless no server answers.
+// The preview is only advice, so errors are ignored unless no server answers.
 func (f *cloudActionFlags) namespaceEffects(
 	ctx context.Context, c *client.Client, project, cloud string,
 ) (lines []string, _ error) {

@@ -228,8 +228,6 @@ func (f *registerFlags) test(
 	again := "keysteward clouds clusters " + verb + " " + strings.Join(args, " ")
 	result, err := check(ctx, args[1])
 	switch {
-	case !f.moveClouds && kit.IsUnknownRoute(err):
-		f.note(cmd, "note: the cluster was not tested, because the leader's version does not support this test")
 	case err != nil && f.moveClouds:
 		return fmt.Errorf("the cluster is stored, but its logical clouds may not have moved: %w; run %s", err, again)
 	case err != nil:

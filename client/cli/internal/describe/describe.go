@@ -47,10 +47,7 @@ func FetchOptional[T any](ctx context.Context, ask func(context.Context) (T, err
 
 // WhyUnknown explains an error of [FetchOptional].
 func WhyUnknown(err error) string {
-	switch {
-	case kit.IsUnknownRoute(err):
-		return "this needs servers of version 0.10.0 or later"
-	case errors.Is(err, context.DeadlineExceeded):
+	if errors.Is(err, context.DeadlineExceeded) {
 		return "no server answered in time"
 	}
 	return err.Error()

@@ -68,8 +68,6 @@ func WarnOfFailure(ctx context.Context, cmd *cobra.Command, err error) error {
 		return err
 	case client.IsType(err, client.TypeForbidden), client.IsType(err, client.TypeUnauthenticated):
 		// The operation will be denied too, and its error names the required role.
-	case client.IsType(err, client.TypeNotFound):
-		kit.Warn(cmd, NotChecked+"the servers are too old for this check")
 	default:
 		kit.Warn(cmd, NotChecked+err.Error())
 	}

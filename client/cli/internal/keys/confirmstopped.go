@@ -147,8 +147,6 @@ func (f *confirmStoppedFlags) checkGenesis(ctx context.Context, c *client.Client
 			"--without-chain-check",
 			genesis.Format(time.RFC3339))
 	}
-	// Servers up to version 0.8.0 do not report the genesis time. The field Named, which they would
-	// refuse, is therefore never sent to them.
 	f.namedBeforeGenesis = !genesis.IsZero()
 	return nil
 }

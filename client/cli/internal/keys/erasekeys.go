@@ -149,9 +149,6 @@ func (f *eraseFlags) checkConditions(
 		Operation: wire.KeyCheckOperationErase,
 		Pubkeys:   kit.Each(pubkeys, validator.PublicKey.String),
 	})
-	if client.IsType(err, kit.TypeInvalidField) {
-		return errors.New(cannotEraseYet)
-	}
 	if err != nil {
 		return keycheck.WarnOfFailure(ctx, cmd, err)
 	}
@@ -172,17 +169,12 @@ func (f *eraseFlags) checkConditions(
 	return nil
 }
 
-const cannotEraseYet = "the servers are too old to erase keys: upgrade all members"
-
 func explainFailedErasure(err error) error {
 	p, answered := errors.AsType[*client.Problem](err)
 	// After a 503, the client knows whether any attempt may have taken effect.
 	failedMidway := answered && p.Status >= http.StatusInternalServerError && p.Status != http.StatusServiceUnavailable
-	switch {
-	case errors.Is(err, client.ErrOutcomeUnknown), !answered, failedMidway:
+	if errors.Is(err, client.ErrOutcomeUnknown) || !answered || failedMidway {
 		return fmt.Errorf("%w; the keys may be erased already, and repeating the command is safe", err)
-	case p.Status == http.StatusMethodNotAllowed:
-		return fmt.Errorf("%w: %s; nothing was erased", err, cannotEraseYet)
 	}
 	return fmt.Errorf("%w; nothing was erased", err)
 }

@@ -29,12 +29,8 @@ func eventTitle(e wire.Event, key wire.Key) (event, detail string) {
 	return e.Title, eventDetail(e, key)
 }
 
-// eventSentence describes an event by its summary sentence. It falls back to the title, because
-// servers before 0.10.0 send no summaries.
+// eventSentence describes an event by its summary sentence.
 func eventSentence(e wire.Event, key wire.Key) (event, detail string) {
-	if e.Summary == "" {
-		return eventTitle(e, key)
-	}
 	return strings.ReplaceAll(e.Summary, key.Pubkey, kit.Abbreviated(key.Pubkey)), e.Note
 }
 
@@ -45,8 +41,7 @@ func printKeyHistory(
 	// A caller who gets no ordinal may not read the history. The request would be refused, and
 	// would count as an attempt to gain access.
 	if key.Ordinal == 0 {
-		g.Note(
-			"Events are shown only to unrestricted admins and auditors, and need servers of version 0.8.0 or later.")
+		g.Note("Events are shown only to unrestricted admins and auditors.")
 		return
 	}
 	// The search can be slow, so only --timeout limits it. The rest of the description has been

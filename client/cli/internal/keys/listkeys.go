@@ -230,7 +230,7 @@ func useRows(g *kit.Grid, uses wire.KeyUses) {
 		switch {
 		case use.Allowed:
 			g.Row(name, "allowed")
-		case use.Detail != "": // Older servers do not report the allowed uses.
+		case use.Detail != "":
 			g.Row(name, "refused: "+use.Detail)
 		}
 	}

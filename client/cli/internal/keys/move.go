@@ -2,7 +2,6 @@ package keys
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -159,7 +158,7 @@ func (f *moveFlags) confirm(cmd *cobra.Command, a *kit.App, c *client.Client, ba
 
 // effects does a dry run of the move, and fails if the move would be refused. It returns sentences
 // about the pods and pauses that would lose keys. They are printed only if keycheck.WarnOfBatches
-// cannot check the keys, as with older servers.
+// cannot check the keys.
 func (f *moveFlags) effects(cmd *cobra.Command, c *client.Client, batches [][]string) ([]string, error) {
 	ctx := cmd.Context()
 	losses := make(map[string]int)
@@ -170,9 +169,6 @@ func (f *moveFlags) effects(cmd *cobra.Command, c *client.Client, batches [][]st
 	}
 	for _, batch := range batches {
 		effects, err := c.Pool(f.pool).CheckMove(ctx, batch)
-		if p, isProblem := errors.AsType[*client.Problem](err); isProblem && p.Field == "dryRun" {
-			return []string{"the servers are too old to report whether pods lose keys"}, nil
-		}
 		if err != nil {
 			return nil, err
 		}

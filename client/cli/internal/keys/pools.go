@@ -161,7 +161,7 @@ func resultRows(g *kit.Grid, pods []wire.PoolPod) {
 	g.Note("")
 	pods = slices.DeleteFunc(slices.Clone(pods), func(p wire.PoolPod) bool { return p.Results == nil })
 	if len(pods) == 0 {
-		g.Note("The pods' results are unknown: the leader is new, or runs an older version.")
+		g.Note("The pods' results are unknown: the leader is new.")
 		return
 	}
 	g.Header("POD", "FAULTS", "SOLE KEYS", "KEYS IN USE", "BLOCKS ASKED", "LANDED", "SYNC ASKED", "RIGHT VOTES")

@@ -84,7 +84,7 @@ func (f *unretireFlags) unretire(
 	}
 	key, err := c.UnretireKey(ctx, pubkey, was.Fence)
 	if client.IsType(err, client.TypeNotFound) { // The key exists, so the route does not.
-		return fmt.Errorf("%w: the servers are too old to undo a retirement: upgrade all members", err)
+		return fmt.Errorf("%w: servers of 0.11.0 cannot undo a retirement: upgrade all members", err)
 	}
 	if err != nil {
 		return err

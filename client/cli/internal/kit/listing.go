@@ -125,7 +125,7 @@ func (l *Listing) HasKey(key wire.Key) bool {
 }
 
 // PodsOf returns the pods that serve a key. If the server sent no such list, it returns the key's
-// holder. That happens for a key in quarantine, and with older servers.
+// holder. That happens for a key in quarantine.
 func PodsOf(key wire.Key) []wire.Pod {
 	switch {
 	case key.Pods != nil:

@@ -194,11 +194,8 @@ func podWithUID(p wire.PodWithPausedKeys) string {
 	return fmt.Sprintf("%s/%s (UID %s)", p.Namespace, p.Pod, p.PodUID)
 }
 
-// unstoppedPods names the pods that have keystores. A server before 0.9.0 sends no UIDs.
+// unstoppedPods names the pods that have keystores.
 func unstoppedPods(answer wire.Pauses) string {
-	if len(answer.PodsWithKeystores) == 0 {
-		return strings.Join(answer.KeystorePods, ", ")
-	}
 	var names []string
 	for _, p := range answer.PodsWithKeystores {
 		names = append(names, podWithUID(p))

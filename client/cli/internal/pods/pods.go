@@ -258,7 +258,7 @@ func describePod(
 }
 
 func lostKeysRows(g *kit.Grid, lost []wire.LostKeys, err error) {
-	if err != nil && !kit.IsUnknownRoute(err) {
+	if err != nil {
 		g.Note("Lost keys are unknown: %s", describe.WhyUnknown(err))
 	}
 	for _, l := range lost {
@@ -269,7 +269,7 @@ func lostKeysRows(g *kit.Grid, lost []wire.LostKeys, err error) {
 // pauseRows adds the pauses that cover one of the allocations.
 func pauseRows(g *kit.Grid, answer func() (wire.Pauses, error), allocations []wire.Allocation) {
 	all, err := answer()
-	if err != nil && !kit.IsUnknownRoute(err) {
+	if err != nil {
 		g.Note("Pauses are unknown: %s", describe.WhyUnknown(err))
 	}
 	for _, pause := range all.Pauses {

@@ -196,7 +196,7 @@ func (r *compoundRun) printCalls() error {
 		return nil
 	}
 	p := calls[0].preview
-	covered := int(feeGrowth * math.Log(float64(max(1, offeredWei(p)))/float64(max(1, feeOf(p)))))
+	covered := int(feeGrowth * math.Log(float64(max(1, offeredWei(p)))/float64(max(1, p.RequestFeeWei))))
 	if len(calls) > covered {
 		kit.Warn(r.cmd, fmt.Sprintf("the value in the printed transactions covers the fee for only about %s in a "+
 			"row, and later requests revert: send the rest at one per block, or repeat the command once the "+

@@ -125,22 +125,13 @@ func (r *compoundRun) awaitFee(ctx context.Context, pubkey string) error {
 		if err != nil {
 			return err
 		}
-		if feeOf(p) <= r.maxFeeGwei*weiPerGwei {
+		if p.RequestFeeWei <= r.maxFeeGwei*weiPerGwei {
 			return nil
 		}
 		if err := r.pauseForFee(ctx); err != nil {
 			return err
 		}
 	}
-}
-
-// feeOf returns the contract's fee in wei. Older servers do not report the fee. Their transaction
-// offers at least twice the fee, so half of the offer is an upper bound.
-func feeOf(p wire.StakePreview) int64 {
-	if p.RequestFeeWei > 0 {
-		return p.RequestFeeWei
-	}
-	return offeredWei(p) / 2
 }
 
 func offeredWei(p wire.StakePreview) int64 {

@@ -9,44 +9,13 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
-	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/format"
 )
 
 // lookUp asks the servers what their beacon node knows about these validators. The caller passes at
 // most [client.MaxExitBatch] keys.
 func (r *exitRun) lookUp(pubkeys []string) (wire.ExitPreviews, error) {
-	if !r.oneByOne {
-		ctx := r.cmd.Context()
-		found, err := r.client.PreviewExits(ctx, wire.ExitBatch{Pubkeys: pubkeys})
-		if !client.IsType(err, client.TypeNotFound) {
-			return found, err
-		}
-		r.oneByOne = true
-	}
-	var found wire.ExitPreviews
-	for _, pubkey := range pubkeys {
-		switch v, err := r.lookUpOne(pubkey); {
-		case err == nil:
-			found.Validators = append(found.Validators, v)
-		case client.IsType(err, client.TypeNotFound):
-			found.UnknownKeys = append(found.UnknownKeys, pubkey)
-		case client.IsType(err, client.TypeWrongState):
-			found.KeysWithoutValidator = append(found.KeysWithoutValidator, pubkey)
-		default:
-			return found, err
-		}
-	}
-	return found, nil
-}
-
-func (r *exitRun) lookUpOne(pubkey string) (wire.ExitPreview, error) {
-	key, err := validator.ParsePublicKey(pubkey)
-	if err != nil {
-		return wire.ExitPreview{}, fmt.Errorf("%w: %w", client.ErrAnswer, err)
-	}
-	ctx := r.cmd.Context()
-	return r.client.PreviewExit(ctx, key)
+	return r.client.PreviewExits(r.cmd.Context(), wire.ExitBatch{Pubkeys: pubkeys})
 }
 
 // lookUpNamed looks up the validators of the keys that the user named. With --print or --out, a key

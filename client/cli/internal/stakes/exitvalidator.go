@@ -132,8 +132,6 @@ type exitRun struct {
 	// whyUndelivered is the servers' warning about the first submitted exit that may not have
 	// reached a beacon node.
 	whyUndelivered string
-	// oneByOne is set if the servers run an older version that does not support batches of exits.
-	oneByOne bool
 }
 
 func (f *exitFlags) run(cmd *cobra.Command, a *kit.App, keys []string) (err error) {
@@ -352,8 +350,8 @@ func showExits(w io.Writer, validators []wire.ExitPreview) (obstacles int) {
 	return obstacles
 }
 
-// showDutiesEnd prints how long the validators must keep running. It prints nothing for older
-// servers, which do not report when sync committee duties end.
+// showDutiesEnd prints how long the validators must keep running. It prints nothing if the
+// servers cannot tell.
 func showDutiesEnd(w io.Writer, validators []wire.ExitPreview) {
 	last := slices.MaxFunc(validators, func(a, b wire.ExitPreview) int { return a.ExitsAt.Compare(b.ExitsAt) })
 	if last.SyncDutyEndsAt.IsZero() {
@@ -385,7 +383,7 @@ type SignedExit struct {
 // signsBatches reports whether many exits are signed in one request. Exits that are to be submitted
 // are always sent one by one, because each submission can fail separately.
 func (r *exitRun) signsBatches() bool {
-	return r.signsOnly() && r.request.ValidatorIndex == nil && !r.oneByOne
+	return r.signsOnly() && r.request.ValidatorIndex == nil
 }
 
 func (r *exitRun) batchSize() int {
@@ -423,7 +421,7 @@ func (r *exitRun) sign(batch []wire.ExitPreview) ([]wire.SignedExit, error) {
 
 // recordedExit checks whether the servers have recorded an exit although its request failed. Such
 // an exit counts as submitted. The servers record an exit before they send it, so it can exist
-// after a lost answer, an interruption, or a failure of an older server's beacon node.
+// after a lost answer or an interruption.
 func (r *exitRun) recordedExit(
 	ctx context.Context, pubkey validator.PublicKey, index int64, failure error,
 ) (wire.SignedExit, error) {

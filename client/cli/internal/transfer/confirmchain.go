@@ -82,11 +82,6 @@ func (f *confirmChainFlags) run(cmd *cobra.Command, a *kit.App, keys []string) e
 	// Send all requests as a dry run first. If the servers refuse the confirmation for even one
 	// key, no key may be confirmed.
 	result, err := confirmChain(cmd.Context(), c, requests, true)
-	lacksRoute := client.IsType(err, client.TypeNotFound) && (f.all || f.keystores)
-	lacksField := client.IsType(err, kit.TypeInvalidField) && f.keystores
-	if lacksRoute || lacksField {
-		return fmt.Errorf("%w: upgrade the servers", err)
-	}
 	if err != nil {
 		return err
 	}

@@ -120,9 +120,9 @@ func (r *importRun) checkChain(ctx context.Context) error {
 }
 
 // storesNoHistory reports whether err means that the servers cannot store slashing protection,
-// because they do not know the beacon chain or are too old.
+// because they do not know the beacon chain.
 func storesNoHistory(err error) bool {
-	return client.IsType(err, client.TypeNoWatermarks) || kit.IsUnknownRoute(err)
+	return client.IsType(err, client.TypeNoWatermarks)
 }
 
 // postHistories sends all slashing protection entries of the keys. A request can name a key only

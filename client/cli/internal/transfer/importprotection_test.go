@@ -14,7 +14,7 @@ import (
 
 func TestGatewayDoesNotMakeAnImportSkipSlashingProtection(t *testing.T) {
 	t.Parallel()
-	require.True(t, storesNoHistory(&client.Problem{Type: client.TypeNotFound, Status: http.StatusNotFound}))
+	require.True(t, storesNoHistory(&client.Problem{Type: client.TypeNoWatermarks}))
 	require.False(t, storesNoHistory(&client.Problem{Type: "about:blank", Status: http.StatusNotFound}))
 }
 
