@@ -119,7 +119,7 @@ func askPool[T any](ctx context.Context, p Pool, what string, q call) (T, error)
 }
 
 // poolField returns the value that stands for a pool in a request. The default pool is sent as an
-// empty name, because older servers do not know it by name.
+// empty name, so that its two spellings compare equal.
 func poolField(name string) string {
 	if name == DefaultPool {
 		return ""

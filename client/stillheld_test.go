@@ -126,7 +126,7 @@ func TestRetiredKeysOfCaller(t *testing.T) {
 			set, err = ask(retiredKey, kept)
 			require.NoError(t, err)
 			require.Equal(t, want, set.Retired)
-			require.Len(t, set.Keys, 2)
+			require.Len(t, set.Keys, 1)
 			require.NotContains(t, set.Allocation.Keys, retiredKey.String())
 			_, err = ask(retiredKey, kept, cluster.Key(9).PublicKey())
 			require.ErrorIs(t, err, ErrKeysLost, "the cluster does not have this key")

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/node/datadir"
-	"github.com/keysteward/keysteward/node/format"
 )
 
 // Disk returns the monitor that measures the free space of the data folder.
@@ -24,7 +23,7 @@ func (n *Node) DiskHangs() error {
 	if !hangs {
 		return nil
 	}
-	return fmt.Errorf("disk of %s"+format.DiskHangs+"no answer for %v (docs/runbook.md#a-disk-hangs)",
+	return fmt.Errorf("disk of %s hangs: no answer for %v (docs/runbook.md#a-disk-hangs)",
 		n.cfg.DataDir, waited.Round(100*time.Millisecond))
 }
 

@@ -11,16 +11,12 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 )
 
-// Audience says which leaders can decrypt a delegation, the description of a caller's credential
-// that a follower sends with a forwarded request. The value is an input to the key derivation.
-type Audience string
-
+// A delegation describes a caller's credential to the leader. These texts are inputs to the
+// derivation of its key.
 const (
-	// AnyLeader includes the versions up to feature level 6, which treat every delegation as a
-	// browser session.
-	AnyLeader Audience = "forwarded request"
-	// CurrentLeader excludes those versions. They reject the request before they act on it.
-	CurrentLeader Audience = "forwarded request with its kind of credential"
+	delegationPurpose = "forwarded request with its kind of credential"
+	// Followers of 0.11.0 use this one for requests that they cannot redirect.
+	releasedDelegationPurpose = "forwarded request"
 )
 
 // delegationLifetime is how long a delegation is valid. It is generous because the members' clocks
@@ -31,9 +27,6 @@ const delegationLifetime = 5 * time.Minute
 type credentialKind string
 
 const (
-	// kindUnstated comes from followers of older versions. It counts as a session, which is the
-	// most restricted kind.
-	kindUnstated    credentialKind = ""
 	kindSession     credentialKind = "session"
 	kindBearer      credentialKind = "bearer"
 	kindCertificate credentialKind = "certificate"
@@ -51,11 +44,9 @@ type delegation struct {
 	// sent.
 	WholeToken string `json:"podToken,omitempty"`
 	Remote     string `json:"remote"`
-	// Request ties the delegation to one method and URL. Older versions omit it.
+	// Request ties the delegation to one method and URL.
 	Request []byte `json:"request,omitempty"`
 }
-
-func (d *delegation) isSession() bool { return d.Kind == kindSession || d.Kind == kindUnstated }
 
 type delegationKey struct{}
 
@@ -73,12 +64,12 @@ func requestDigest(r *http.Request) []byte {
 // Delegate returns an encrypted text that describes the credential of a request. The request must
 // have passed [Gate.Admit]. The member that receives the forwarded request passes the text to
 // [Gate.Delegated].
-func (g *Gate) Delegate(r *http.Request, to Audience) (string, error) {
+func (g *Gate) Delegate(r *http.Request) (string, error) {
 	d := g.describeCredential(r)
 	d.Session.Expires = failpoint.Now().Add(delegationLifetime)
 	d.Remote = remoteHost(r)
 	d.Request = requestDigest(r)
-	return g.cookies.encrypt(string(to), d)
+	return g.cookies.encrypt(delegationPurpose, d)
 }
 
 // describeCredential chooses among the credentials of a request in the same order as
@@ -106,8 +97,8 @@ func (g *Gate) describeCredential(r *http.Request) delegation {
 // this request and has not expired. The request must still pass [Gate.Admit].
 func (g *Gate) Delegated(r *http.Request, text string) (_ *http.Request, valid bool) {
 	d := new(delegation)
-	authentic := g.cookies.decrypt(string(CurrentLeader), text, d) || g.cookies.decrypt(string(AnyLeader), text, d)
-	forThisRequest := d.Kind == kindUnstated || bytes.Equal(d.Request, requestDigest(r))
+	authentic := g.cookies.decrypt(delegationPurpose, text, d) || g.cookies.decrypt(releasedDelegationPurpose, text, d)
+	forThisRequest := bytes.Equal(d.Request, requestDigest(r))
 	if !authentic || !forThisRequest || !failpoint.Now().Before(d.Session.Expires) {
 		return nil, false
 	}
@@ -124,7 +115,7 @@ func (g *Gate) authenticateDelegated(ctx context.Context, d *delegation, remote 
 	switch {
 	case d.WholeToken != "":
 		return g.authenticateToken(ctx, d.WholeToken, remote, rule)
-	case d.isSession(), d.Kind == kindBearer, d.Kind == kindCertificate:
+	case d.Kind == kindSession, d.Kind == kindBearer, d.Kind == kindCertificate:
 		caller, _, err := g.callerOfSession(ctx, d.Session, remote, rule)
 		return caller, err
 	}
@@ -133,10 +124,3 @@ func (g *Gate) authenticateDelegated(ctx context.Context, d *delegation, remote 
 
 // IsDelegated reports whether another member forwarded the request.
 func IsDelegated(r *http.Request) bool { return delegationOf(r) != nil }
-
-// IsFromOlderFollower reports whether a member forwarded the request without stating the kind of
-// its credential.
-func IsFromOlderFollower(r *http.Request) bool {
-	d := delegationOf(r)
-	return d != nil && d.Kind == kindUnstated
-}

@@ -9,33 +9,27 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestDelegationsWorkBetweenVersions(t *testing.T) {
+func TestDelegationIsValidOnlyForItsRequestAndTime(t *testing.T) {
 	t.Parallel()
-	const releasedPurpose = "forwarded request"
-	type released struct {
-		Session session `json:"session"`
-	}
 	g := &Gate{cookies: newCookies(nil)}
 	r := httptest.NewRequest(http.MethodPost, "/v1/tokens", nil)
-	r.Header.Set("Authorization", "Bearer secret")
-
-	for audience, readable := range map[Audience]bool{AnyLeader: true, CurrentLeader: false} {
-		text, err := g.Delegate(r, audience)
-		require.NoError(t, err)
-		var d released
-		require.Equal(t, readable, g.cookies.decrypt(releasedPurpose, text, &d))
-		require.Equal(t, readable, d.Session.TokenHash != nil)
+	other := httptest.NewRequest(http.MethodDelete, "/v1/tokens", nil)
+	// Version 0.11.0 sends and accepts both.
+	for _, purpose := range []string{"forwarded request", "forwarded request with its kind of credential"} {
+		valid := func(to *http.Request, digest []byte, life time.Duration) bool {
+			d := delegation{Kind: kindSession, Session: session{Expires: time.Now().Add(life)}, Request: digest}
+			text, err := g.cookies.encrypt(purpose, d)
+			require.NoError(t, err)
+			_, ok := g.Delegated(to, text)
+			return ok
+		}
+		require.True(t, valid(r, requestDigest(r), time.Hour), purpose)
+		require.False(t, valid(other, requestDigest(r), time.Hour), purpose)
+		require.False(t, valid(r, nil, time.Hour), purpose)
+		require.False(t, valid(r, requestDigest(r), -time.Second), purpose)
 	}
 
-	fromOlderFollower := func(life time.Duration) (*http.Request, bool) {
-		text, err := g.cookies.encrypt(releasedPurpose, released{session{Expires: time.Now().Add(life)}})
-		require.NoError(t, err)
-		return g.Delegated(r, text)
-	}
-	inner, valid := fromOlderFollower(time.Hour)
-	require.True(t, valid)
-	require.NotZero(t, g.SessionEnd(inner), "it must count as a session")
-	require.False(t, HasBearer(inner))
-	_, valid = fromOlderFollower(-time.Second)
-	require.False(t, valid)
+	text, err := g.Delegate(r)
+	require.NoError(t, err)
+	require.True(t, g.cookies.decrypt("forwarded request with its kind of credential", text, new(delegation)))
 }

@@ -93,7 +93,7 @@ func (g *Gate) beginSession(r *http.Request, s session) (Caller, *http.Cookie, e
 // session.
 func (g *Gate) sessionOf(r *http.Request) (s session, valid bool) {
 	if d := delegationOf(r); d != nil {
-		if !d.isSession() {
+		if d.Kind != kindSession {
 			return session{}, false
 		}
 		return d.Session, true

@@ -129,7 +129,7 @@ func (c *Call) forwardContext() (context.Context, context.CancelFunc) {
 
 func (c *Call) forwardedRequest(ctx context.Context, address string, body *forwardedBody) (*http.Request, error) {
 	in := c.Request()
-	caller, err := c.server.gate.Delegate(in, access.CurrentLeader)
+	caller, err := c.server.gate.Delegate(in)
 	if err != nil {
 		return nil, err
 	}

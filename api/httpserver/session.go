@@ -125,11 +125,6 @@ func CheckRoutes(routes []Route) error {
 }
 
 func (c *Call) checkSession(r *Route) error {
-	if r.forwarded && access.IsFromOlderFollower(c.Request()) {
-		// Skip the check, because every request from such a follower looks like a browser session
-		// here. The follower saw the real credential, and has already made this check.
-		return nil
-	}
 	if r.access.sessions != sessionsAllowed && c.inSession() {
 		return c.Deny("session", problem.New(problem.Forbidden,
 			"this request is not permitted in a browser session: use an access token or a client certificate"))

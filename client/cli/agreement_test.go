@@ -35,7 +35,6 @@ func newHealthWorld(t *testing.T) *healthWorld {
 	c := clienttest.Start(t, 2)
 	c.Genesis = time.Now().Add(-presentEpoch * clienttest.Epoch)
 	c.RestOnRelease = true
-	c.RaiseFeatureLevel()
 	c.SetClock(c.Genesis)
 	return &healthWorld{T: t, cluster: c, sh: at(c)}
 }

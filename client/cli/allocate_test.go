@@ -547,7 +547,6 @@ func TestAllocateWorksWhereTheClientHasRun(t *testing.T) {
 			t.Run(layout+flag, func(t *testing.T) {
 				t.Parallel()
 				cluster := clienttest.Start(t, 1)
-				cluster.RaiseFeatureLevel()
 				dir := t.TempDir()
 				got := at(cluster).run(t, allocateArgs(dir, "a", "1", layout, flag)...)
 				require.Zero(t, got.code, got.err)

@@ -19,7 +19,6 @@ func TestAllocateToRemoteSigner(t *testing.T) {
 		t.Run(layout, func(t *testing.T) {
 			t.Parallel()
 			cluster := clienttest.Start(t, 1)
-			cluster.RaiseFeatureLevel()
 			dir := filepath.Join(t.TempDir(), "made")
 			sh := at(cluster)
 			args := allocateArgs(dir, "a", "2", layout, "--remote-signer", "--signer-url", "https://signer:9000/")

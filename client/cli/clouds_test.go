@@ -89,7 +89,6 @@ func described(t *testing.T) (*clienttest.Cluster, shell) {
 	t.Helper()
 	cluster := clienttest.Start(t, 2)
 	cluster.Lead(1)
-	cluster.RaiseFeatureLevel()
 	sh := at(cluster)
 	sh.env["XDG_CACHE_HOME"] = t.TempDir()
 	sh.env["KUBECONFIG"] = filepath.Join(t.TempDir(), "kube", "config")

@@ -33,7 +33,6 @@ func withRequestQueue(t *testing.T, keys int64) (*clienttest.Cluster, *requestQu
 	q := &requestQueue{changes: make(map[string]wire.StakeChange), feeWei: 1}
 	cluster := clienttest.Start(t, 1)
 	cluster.Intercept = q.intercept
-	cluster.RaiseFeatureLevel()
 	giveKeys(t, cluster, "web-0", keys)
 	return cluster, q
 }

@@ -21,7 +21,6 @@ func TestConfirmChainNeedsOperatorConfirmation(t *testing.T) {
 	t.Parallel()
 	const command = "keys history confirm-chain"
 	cluster := clienttest.Start(t, 1)
-	cluster.RaiseFeatureLevel()
 	sh := at(cluster)
 	sh.rejects(t, command, ExitUsage, "exactly one of")
 	sh.rejects(t, command+" --all --pool default", ExitUsage, "exactly one of")

@@ -20,7 +20,6 @@ func withExportedKey(t *testing.T) (_ *clienttest.Cluster, key, folder string) {
 	t.Helper()
 	cluster := clienttest.Start(t, 1)
 	cluster.Beacon = &clienttest.BeaconNode{}
-	cluster.RaiseFeatureLevel()
 	secret := foreignKey(t, 1)
 	cluster.ImportKeys(secret)
 	key = secret.PublicKey().String()

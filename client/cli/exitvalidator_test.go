@@ -21,7 +21,6 @@ func staking(t *testing.T) (cluster *clienttest.Cluster, key string) {
 	t.Helper()
 	cluster = clienttest.Start(t, 3)
 	cluster.Beacon = &clienttest.BeaconNode{}
-	cluster.RaiseFeatureLevel()
 	giveKeys(t, cluster, "web-0", 1)
 	return cluster, cluster.Key(0).PublicKey().String()
 }
@@ -70,7 +69,6 @@ func TestKeysExitPrintsTheSignedMessage(t *testing.T) {
 	require.Contains(t, got.out, `"validator_index":"7"`, "numbers are strings")
 
 	cluster = clienttest.Start(t, 1)
-	cluster.RaiseFeatureLevel()
 	giveKeys(t, cluster, "web-0", 1)
 	got = at(cluster).run(t, "keys", "exit", key, "--yes")
 	require.Equal(t, ExitFailure, got.code)

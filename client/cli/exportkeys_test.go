@@ -21,7 +21,6 @@ import (
 func withFreeKey(t *testing.T) (*clienttest.Cluster, string) {
 	t.Helper()
 	cluster := clienttest.Start(t, 1)
-	cluster.RaiseFeatureLevel()
 	giveKeys(t, cluster, "web-0", 1)
 	require.Zero(t, at(cluster).run(t, "release", "--pod", "web-0", "--pod-uid", "uid").code)
 	return cluster, cluster.Key(0).PublicKey().String()

@@ -258,7 +258,6 @@ func TestDescriptionsShowTheServersHealth(t *testing.T) {
 func withPausedPod(t *testing.T) *clienttest.Cluster {
 	t.Helper()
 	cluster := clienttest.Start(t, 1)
-	cluster.RaiseFeatureLevel()
 	for _, pod := range []string{"a", "b"} {
 		got := at(cluster).run(t, allocateArgs(filepath.Join(t.TempDir(), pod), pod, "1", "teku", "--remote-signer")...)
 		require.Zero(t, got.code, got.err)

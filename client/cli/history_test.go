@@ -36,7 +36,6 @@ func protection(t *testing.T, epoch uint64, keys ...validator.PublicKey) string 
 func TestSigningHistoryExportAndImport(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 3)
-	cluster.RaiseFeatureLevel()
 	sh := at(cluster)
 	giveKeys(t, cluster, "web-0", 2)
 	first := cluster.Key(0).PublicKey()
@@ -127,7 +126,6 @@ func TestHistoryCommandsCheckTheirArguments(t *testing.T) {
 func TestKeysImportWithSlashingProtection(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
-	cluster.RaiseFeatureLevel()
 	sh := at(cluster)
 	key := foreignKey(t, 1)
 	other := foreignKey(t, 2).PublicKey()

@@ -52,7 +52,6 @@ func playEMCO(t *testing.T, apiServer string, replacements ...string) string {
 func importTarget(t *testing.T) (*clienttest.Cluster, shell) {
 	t.Helper()
 	cluster := clienttest.Start(t, 1)
-	cluster.RaiseFeatureLevel()
 	return cluster, at(cluster)
 }
 

@@ -224,13 +224,13 @@ func TestKeysConfirmStopped(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	cluster.PageSize = 7
 	sh := at(cluster)
+	giveKeys(t, cluster, "other", 1)
 	dir := newFolder(t)
 	for i := range byte(3) {
 		dir.put(string(rune('a'+i))+".json", encrypted(t, foreignKey(t, i)))
 	}
 	require.Zero(t, sh.run(t, "keys", "import", dir.path, "--password-file", passwordFile(t)).code)
 	derived := cluster.Key(0).PublicKey().String()
-	giveKeys(t, cluster, "other", 1)
 	cluster.ImportKeys(foreignKey(t, 50))
 	held := foreignKey(t, 50).PublicKey().String()
 	require.Zero(t, sh.run(t, "keys", "confirm-stopped", held).code)
@@ -275,7 +275,7 @@ func TestKeysConfirmStopped(t *testing.T) {
 	require.Contains(t, sh.run(t, "keys", "confirm-stopped", "--all-imported").out, "nothing to do")
 
 	list := sh.run(t, "keys", "list").out
-	require.Regexp(t, first+` +free \(imported\) +- +1 `, list, "an imported key has no index")
+	require.Regexp(t, first+` +free \(imported\) +- +2 `, list, "an imported key has no index")
 }
 
 func TestConfirmStoppedErrors(t *testing.T) {

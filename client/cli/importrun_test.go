@@ -51,7 +51,6 @@ func importSetup(t *testing.T, n byte) (*clienttest.Cluster, folder, []validator
 	t.Helper()
 	cluster := clienttest.Start(t, 1)
 	dir := newFolder(t)
-	cluster.RaiseFeatureLevel()
 	var keys []validator.PublicKey
 	for i := range n {
 		dir.put(fmt.Sprintf("%03d.json", i), cheapKeystore(t, foreignKey(t, i), "p"))

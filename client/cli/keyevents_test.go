@@ -13,7 +13,6 @@ import (
 func TestCommandsNameTheFormerPodOfAKey(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
-	cluster.RaiseFeatureLevel()
 	sh := at(cluster)
 	giveKeys(t, cluster, "former", 1)
 	giveKeys(t, cluster, "unrelated", 1)

@@ -11,7 +11,6 @@ import (
 func TestAllocateReportsLostKeysUntilTheyAreCleared(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
-	cluster.RaiseFeatureLevel()
 	sh := at(cluster)
 	allocate := allocateArgs(t.TempDir(), "a", "2", "teku")
 	require.Zero(t, sh.run(t, allocate...).code)

@@ -11,7 +11,6 @@ import (
 func TestSetNetworkNeedsConfirmation(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
-	cluster.RaiseFeatureLevel()
 	sh := at(cluster)
 	got := sh.run(t, "cluster", "set-network", "hoodi")
 	require.Equal(t, ExitFailure, got.code)

@@ -15,7 +15,6 @@ import (
 func TestPauseAndResume(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
-	cluster.RaiseFeatureLevel()
 	sh := at(cluster)
 	require.Zero(t, sh.run(t,
 		allocateArgs(filepath.Join(t.TempDir(), "a"), "a", "1", "teku", "--remote-signer")...).code)
@@ -119,7 +118,6 @@ func TestNotesLeaveTheStatusHealthy(t *testing.T) {
 func TestPauseSucceedsOnceAFormerHolderHasStopped(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
-	cluster.RaiseFeatureLevel()
 	sh := at(cluster)
 	require.Zero(t,
 		sh.run(t, allocateArgs(filepath.Join(t.TempDir(), "a"), "a", "2", "teku", "--pod-uid", "first")...).code)

@@ -34,7 +34,6 @@ func withPool(t *testing.T, adopted ...uint64) (*clienttest.Cluster, shell) {
 	t.Helper()
 	cluster := clienttest.Start(t, 1)
 	cluster.Beacon = &clienttest.BeaconNode{}
-	cluster.RaiseFeatureLevel()
 	for _, index := range adopted {
 		cluster.Adopt(index)
 	}
@@ -80,8 +79,7 @@ func TestApplyPools(t *testing.T) {
 
 func TestApplyPoolsBesideClouds(t *testing.T) {
 	t.Parallel()
-	cluster, sh := described(t)
-	cluster.RaiseFeatureLevel()
+	_, sh := described(t)
 	both := writeFile(t, poolFile+"---\n"+sh.prints(t, "clouds get shop web -o yaml"))
 	out := sh.prints(t, "apply --dry-run -f "+both)
 	require.Contains(t, out, "+ pool acme")

@@ -32,7 +32,6 @@ func TestKeysRetire(t *testing.T) {
 func TestConfirmStoppedWorksAfterTheLastKeyIsRetired(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
-	cluster.RaiseFeatureLevel()
 	sh := at(cluster)
 	sh.prints(t, "allocate --pod p --pod-uid u --keys 1 --layout teku --out "+filepath.Join(t.TempDir(), "out"))
 	cluster.Retire(cluster.Key(0).PublicKey().String(), "operator", "")
@@ -117,8 +116,8 @@ func TestAllocateIntoAFolderWithRetiredKeys(t *testing.T) {
 			got := sh.run(t, args...)
 			require.Zero(t, got.code, got.err)
 			require.Contains(t, got.out, want.wantText)
-			require.Contains(t, got.out, "holds 2 keys")
-			for i, exists := range []bool{want.file == "there", true, true} {
+			require.Contains(t, got.out, "holds 1 key,")
+			for i, exists := range []bool{want.file == "there", true, false} {
 				name := filepath.Join(dir, "validators", cluster.Key(uint64(i)).PublicKey().String(),
 					"voting-keystore.json")
 				if exists {

@@ -117,7 +117,6 @@ func TestTokenAsJSONAndYAML(t *testing.T) {
 func TestValidatorsTokenExpiresOnlyOnRequest(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
-	cluster.RaiseFeatureLevel()
 	create := func(args string) time.Time {
 		var made admin.CreatedToken
 		require.NoError(t, json.Unmarshal([]byte(at(cluster).prints(t, "tokens create t -o json "+args)), &made))
@@ -164,7 +163,6 @@ func TestTokensCheckArgumentsFirst(t *testing.T) {
 func TestTokensAreExtended(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
-	cluster.RaiseFeatureLevel()
 	sh := at(cluster)
 	for _, args := range []string{
 		"a --pod a --max-keys 1 -n one", "b --pod b --max-keys 1 -n two", "ci --role viewer",

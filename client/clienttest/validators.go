@@ -25,9 +25,6 @@ func (c *Cluster) Key(n uint64) *validator.SecretKey {
 	return key
 }
 
-// RaiseFeatureLevel changes nothing, because the cluster begins at the highest feature level.
-func (c *Cluster) RaiseFeatureLevel() { c.state.RaiseFeatureLevel() }
-
 // SeedFingerprint returns the fingerprint of the cluster's seed. It is empty if there is no seed.
 func (c *Cluster) SeedFingerprint() string {
 	return c.state.View().Secret(fsm.SecretSeed).GetFingerprint()

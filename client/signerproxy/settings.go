@@ -151,7 +151,7 @@ func (c *settingsSyncer) track(loaded, share []string) {
 		if !sortedContains(c.keys, key) {
 			// An earlier run of the proxy may have added the key, and stopped before it wrote the
 			// settings. The fee recipient is important enough to write in any case. The graffiti is
-			// written too, because proxies before 0.7.0 did not pad it.
+			// written too, because the client may hold it without its padding.
 			c.states[feeRecipient].mustWrite[key] = true
 			c.states[graffiti].mustWrite[key] = true
 			c.check(key)

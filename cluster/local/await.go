@@ -109,8 +109,7 @@ func awaitMembers(ctx context.Context, cfg *clusterConfig) (wire.Cluster, error)
 
 // awaitReports waits until `keysteward status` shows all members as reachable. A node that starts
 // first finds the others down, and asks them again only after two seconds. The wait is only
-// cosmetic, because the nodes are already ready. It therefore simply ends if the request fails, as
-// it does with an older server version.
+// cosmetic, because the nodes are already ready. It therefore simply ends if the request fails.
 func awaitReports(ctx context.Context, cfg *clusterConfig) error {
 	const patience = 5 * time.Second
 	c, err := cfg.newClient(cfg.tokens.Viewer, cfg.apiURLs()...)

@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sys/unix"
 
-	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/gauge"
 	"github.com/keysteward/keysteward/node/raftlog"
 )
@@ -117,7 +116,7 @@ func (d *Disk) Condition() (ok bool, detail string) {
 		return !d.low, d.err.Error()
 	case d.low:
 		return false, fmt.Sprintf(
-			"disk of %s is "+format.DiskFull+": %s of %s free, %s required; enlarge the disk or free space",
+			"disk of %s is nearly full: %s of %s free, %s required; enlarge the disk or free space",
 			d.folder, bytesText(d.last.Free), bytesText(d.last.Total), bytesText(d.required(d.last.Total)))
 	}
 	return true, fmt.Sprintf("%s of %s free", bytesText(d.last.Free), bytesText(d.last.Total))

@@ -35,7 +35,7 @@ func (k *Link) ServeTerms(nodeID string, log *slog.Logger, answer func(net.Conn)
 }
 
 // CloseTerms stops accepting other members' queries for this node's Raft term. Tests use it to
-// simulate an older version of Keysteward, which does not support these queries.
+// simulate a member that does not answer them.
 func (k *Link) CloseTerms() error { return k.terms.Close() }
 
 // DialTerms opens a connection on which to ask a member for its current Raft term.

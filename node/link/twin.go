@@ -32,7 +32,7 @@ func (k *Link) AnswerTwins(nodeID string) {
 
 // FindsTwin reports whether another process with this node ID answers at the address, with a
 // member's certificate for it. That process need not admit this one. The result is false after any
-// failure, without TLS, and for a process of version 0.10.0 or older.
+// failure, and without TLS.
 func (k *Link) FindsTwin(ctx context.Context, address, nodeID string) bool {
 	if k.auth == nil {
 		return false

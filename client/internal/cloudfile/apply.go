@@ -13,8 +13,8 @@ import (
 
 // placeholderUser becomes the cloud's user if rolling back a rejected file would leave no user,
 // because a cloud needs one. It has no identity and no access token, so nobody gains access through
-// it. Unlike a suspended identity, it is valid without OIDC, on older servers, and in clusters that
-// are reached through rsync (the deployment service of the EMCO orchestrator).
+// it. Unlike a suspended identity, it is valid without OIDC, and in clusters that are
+// reached through rsync (the deployment service of the EMCO orchestrator).
 const placeholderUser = "keysteward-nobody"
 
 const removalsApplied = "removals were applied; rejected entries keep their previous values"

@@ -145,7 +145,7 @@ func (d *failureDetector) yields() bool { return time.Since(d.leader.yieldedAt) 
 func (d *failureDetector) yieldTime() time.Duration { return d.silentAfter() / 2 }
 
 // verdictPrefix marks a verdict. Our answers to pre-votes carry this prefix and the verdict in the
-// field for the sender's address. Version 0.5.0 and older send no verdict.
+// field for the sender's address.
 const verdictPrefix = "the leader is "
 
 func respond(rpc raft.RPC, v verdict, granted bool) {

@@ -18,8 +18,7 @@ import (
 
 // A probe asks a member whether it would decide a client's request in time. Like a forwarded
 // request, a probe travels on a connection that the asking node has dialed. Probes use the term
-// protocol (terms.go), so a member of version 0.5.0 or older answers with its term, which shows
-// only that the member is running.
+// protocol (terms.go).
 
 // These are the two kinds of probes. A voter sends probeServed to tell the leader that the voter is
 // "served": it sees no problem with the leader, and can store the leader's entries in time.
@@ -51,7 +50,7 @@ type health struct {
 
 // In an encoded answer, the first byte is healthMark, which never begins an encoded term. The
 // second byte holds the flags. Then come the two delays of the disk and the wait for a commit, in
-// milliseconds and 2 bytes each. Version 0.6.0 sends 0 for the wait, and ignores it.
+// milliseconds and 2 bytes each.
 const (
 	healthMark      = 0x80
 	minorityFlag    = 1

@@ -227,8 +227,8 @@ func (f *exportFlags) network(ctx context.Context, c *client.Client, chainID int
 	if servers.Network != "" {
 		return networkOf(servers.Network, cmp.Or(f.forkVersion, servers.ForkVersion))
 	}
-	// The servers did not report a network, because they run an older version or no longer have an
-	// execution client. Try to find the network by its chain ID.
+	// The servers did not report a network, because they no longer have an execution client.
+	// Try to find the network by its chain ID.
 	wantedChain := uint64(chainID) //nolint:gosec // chain IDs are below 2^63
 	for _, name := range validator.NetworkNames() {
 		// A custom network can have the chain ID of a public network, so a given --fork-version

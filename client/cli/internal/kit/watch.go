@@ -20,7 +20,7 @@ const (
 	// watchThrottle is the minimum time between two updates.
 	watchThrottle = 200 * time.Millisecond
 	// watchPoll is how often the output is updated if no event arrives. Some changes, such as a
-	// member becoming unreachable, cause no event, and older servers send no events at all.
+	// member becoming unreachable, cause no event.
 	watchPoll = 2 * time.Second
 	// These factors make slow lists update less often. The minimum time between updates is at least
 	// throttleFactor times the duration of the last read. The polling interval is at least
