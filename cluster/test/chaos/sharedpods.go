@@ -176,8 +176,6 @@ func (p *sharedPod) report(ctx context.Context, state wire.PoolPodReportState) b
 		State:         state,
 		ShareVersion:  p.share.ShareVersion,
 		LoadedVersion: p.share.ShareVersion,
-		Waiting:       make([]byte, (len(p.keys)+7)/8),
-		Attested:      len(p.keys) > 0,
 	}
 	if len(p.keys) == 0 {
 		r.LoadedVersion = ""
