@@ -17,7 +17,8 @@ import (
 //     the first command of a leadership session raises the level.
 //   - An elected node that may not raise the level begins no session, and transfers leadership. So
 //     it writes no command that an older version could not apply.
-//   - While [Node.BelowFloor] fails, the node is not ready and serves no client.
+//   - While [Node.BelowFloor] fails, the node is not ready and serves clients only what helps
+//     to find the cause.
 
 // MinFeatureLevel is the lowest feature level at which this version works. Version 0.11.0 is the
 // first that supports it.
@@ -50,6 +51,9 @@ func (n *Node) BelowFloor() error {
 	advice := "if this lasts, stop all members and start them with this version, or upgrade to 0.11.0 first"
 	if _, usable := n.cfg.Sealer.Usable(view); !usable {
 		advice = "this node cannot raise it while it is sealed"
+	} else if !n.CaughtUp().OK {
+		// After a restart, the state is that of the last snapshot, which can predate the raise.
+		advice = "this node has not caught up with a leader yet: check that a majority of the members run and reach it"
 	}
 	return fmt.Errorf("%w: this node's data has level %d, expected at least %d; %s "+
 		"(docs/runbook.md#the-feature-level-is-too-low)",

@@ -230,8 +230,7 @@ func (got kubeconfigState) credentialVersion(v *fsm.View) string {
 	case !fsm.HasIdentity(got.cloud, got.cloud.GetGeneration()):
 		return got.rows[0].GetSerial()
 	case v.Meta().GetLiftedSuspensions() == 0:
-		// The exec plugin of release 0.6.0 keeps a cached token only if this value equals the name
-		// of the token's service account.
+		// Plugins have stored this form with their cached tokens.
 		return controller.AccountName(v, got.rows[0])
 	}
 	return fmt.Sprint(controller.AccountName(v, got.rows[0]), "-", v.Meta().GetLiftedSuspensions())

@@ -27,6 +27,8 @@ type Route struct {
 	forwarded bool
 	// needsNetwork and anyNetwork are set by [OnOwnNetwork] and [Route.OnAnyNetwork].
 	needsNetwork, anyNetwork bool
+	// anyLevel is set by [Route.AtAnyLevel].
+	anyLevel bool
 }
 
 // NewRoute creates a route that accepts the given query parameters. Reads also accept the parameter
@@ -52,6 +54,13 @@ func (r Route) WithLists(names ...string) Route {
 // Forwarded makes a follower fetch the leader's answer, for callers that cannot follow a redirect.
 func (r Route) Forwarded() Route {
 	r.forwarded = true
+	return r
+}
+
+// AtAnyLevel lets a node below the lowest feature level serve the route, because operators need it
+// to find out why the node stays there.
+func (r Route) AtAnyLevel() Route {
+	r.anyLevel = true
 	return r
 }
 
@@ -169,7 +178,7 @@ func (c *Call) answer() error {
 // problem's type makes clients try another node.
 func (c *Call) checkFloor() error {
 	check := c.server.cfg.BelowFloor
-	if check == nil || c.route.servedBy == WithoutState {
+	if check == nil || c.route.servedBy == WithoutState || c.route.anyLevel {
 		return nil
 	}
 	if err := check(); err != nil {

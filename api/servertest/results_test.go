@@ -69,6 +69,16 @@ func TestMemberOfAnotherNetworkIsNamed(t *testing.T) {
 	})
 }
 
+func TestNodeBelowTheFloorAnswersOnlyWhatFindsTheCause(t *testing.T) {
+	t.Parallel()
+	h, _ := newKeyringHarness(t)
+	h.change(func(c *api.Config) { c.HTTP.BelowFloor = func() error { return node.ErrBelowFloor } })
+	requireProblem(t, h.get("/v1/keys?consistency=stale"), http.StatusServiceUnavailable, problem.NoLeader, "")
+	require.Equal(t, http.StatusOK, h.get("/v1/cluster").Code)
+	require.Equal(t, http.StatusOK, h.get("/v1/seal").Code)
+	require.Equal(t, http.StatusOK, h.do(access.RoleAdmin, http.MethodPost, "/v1/seal/verify", "").Code)
+}
+
 func TestLeaderOfAnotherNetworkAllocatesNothing(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, func(c *api.Config) { c.HTTP.WrongNetwork = func() error { return node.ErrWrongNetwork } })

@@ -93,6 +93,7 @@ func TestOnlyAMajorityRaisesAnOldClusterToTheFloor(t *testing.T) {
 		old := leader(t, list[2:]...)
 		never(t, func() bool { return first.node.Leads() || old.level() != fsm.GateLevel }, 10*time.Second, time.Second)
 		require.ErrorIs(t, first.node.BelowFloor(), node.ErrBelowFloor)
+		require.ErrorContains(t, first.node.BelowFloor(), "stop all members")
 		require.True(t, slices.ContainsFunc(first.node.Checks(),
 			func(c node.Check) bool { return c.Name == node.FloorCheck && !c.OK }))
 
@@ -125,6 +126,23 @@ func TestSealedMemberCountsButDoesNotRaiseTheLevel(t *testing.T) {
 		require.ErrorContains(t, list[0].node.BelowFloor(), "sealed")
 		list[1].sealer.sealed.Store(false)
 		eventually(t, "the floor", func() bool { return list[0].level() == node.MinFeatureLevel })
+	})
+}
+
+func TestMemberWithoutLeaderDoesNotAdviseToStopTheOthers(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		list := oldCluster(t, "n1", "n2", "n3")
+		alone := leader(t, list...)
+		require.NoError(t, alone.node.Snapshot())
+		for _, p := range list {
+			if p != alone {
+				p.down()
+			}
+		}
+		alone.upgrade(new(atomic.Bool))
+		require.ErrorContains(t, alone.node.BelowFloor(), "has not caught up")
+		require.NotContains(t, alone.node.BelowFloor().Error(), "stop all")
 	})
 }
 

@@ -49,8 +49,7 @@ type Reports struct {
 	watchSignIn func(context.Context)
 }
 
-// MemberReport is a member's last report with the time of its arrival. The report is empty if the
-// member's version is too old to send reports.
+// MemberReport is a member's last report with the time of its arrival.
 type MemberReport struct {
 	Report
 	ReceivedAt  time.Time

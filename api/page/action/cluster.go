@@ -47,10 +47,7 @@ func restoreDialog(r Request) (*Dialog, error) {
 	}
 	number := httpserver.Int(r.View.Meta().GetRestore().GetNumber())
 	confirmation := wire.RestoreWord{Number: number, ValidatorsStopped: true, HoldDeposits: true}
-	payments := "It also pays deposits again."
-	if confirmation.HoldDeposits {
-		payments = "It makes no new deposits or stake changes until you also resume deposits."
-	}
+	const payments = "It makes no new deposits or stake changes until you also resume deposits."
 	if err := operation.CheckFeeRecipients(r.View, confirmation); err != nil {
 		return nil, err
 	}

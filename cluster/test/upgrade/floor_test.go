@@ -128,7 +128,7 @@ func (r *rolling) awaitExit(i int, reason string) {
 // reason where it could have used its own state.
 func (r *rolling) requireRefusesClients(i int, from release) {
 	r.t.Helper()
-	urls := []string{r.nodes.API(i) + "/v1/keys?consistency=stale", r.nodes.API(i) + "/v1/cluster"}
+	urls := []string{r.nodes.API(i) + "/v1/keys?consistency=stale"}
 	if from.hasSigner() {
 		urls = append(urls, r.nodes.Signers()[i]+"/api/v1/eth2/publicKeys", r.nodes.Signers()[i]+"/healthcheck")
 	}

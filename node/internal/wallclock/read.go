@@ -14,8 +14,7 @@ import (
 )
 
 // Path is the HTTP path at which members read each other's wall clocks. The time is in the
-// response's Date header. Members that run an older version can answer with 404, but that response
-// has a Date header too.
+// response's Date header.
 const Path = "/peer/v1/clock"
 
 // confirmedHeader is present if the clock is confirmed. See [Clock].

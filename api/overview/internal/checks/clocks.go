@@ -37,8 +37,7 @@ func clockItems(f *facts.Facts) (items []Item) {
 }
 
 // clockDifference says how a member's clock differs, if it does. It also uses the other members'
-// measurements, because a member of an older version does not check its own clock unless it runs
-// the signer.
+// measurements, because the member's own report can be missing.
 func clockDifference(f *facts.Facts, m wire.MemberFigures) string {
 	var differences []string
 	for _, other := range f.Cluster.Members {
