@@ -18,6 +18,8 @@ func TestEveryCriticalAlertHasAnItem(t *testing.T) {
 	shownBy := map[string]*Kind{
 		// Only Prometheus knows that it cannot scrape.
 		"KeystewardScrapeFails keysteward_leader":                 nil,
+		"KeystewardScrapeFails up":                                nil,
+		"KeystewardScrapeFails ALERTS":                            nil,
 		"KeystewardNoLeader keysteward_attention":                 NoLeader,
 		"KeystewardSealed keysteward_sealed":                      MemberSealed,
 		"KeystewardSealed keysteward_key_encryption_keys_failing": MemberKEK,

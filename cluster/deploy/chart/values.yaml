@@ -355,17 +355,27 @@ logicalClouds:
   disabled: false
 
 metrics:
-  # ServiceMonitor (monitoring.coreos.com/v1). tokenSecret must contain an access token with the
-  # role viewer.
+  # ServiceMonitor (monitoring.coreos.com/v1). It needs a certificate or a token with the role
+  # viewer.
   serviceMonitor:
     enabled: false
     interval: 30s
     labels: {}
+    # Secret with a client certificate in tls.crt and tls.key. It takes the place of tokenSecret,
+    # and also works after a restore, and at nodes that start sealed or without a leader.
+    certificateSecret: ""
     tokenSecret: {name: "", key: token}
   # Alerts (PrometheusRule). KeystewardDiskLow needs the kubelet's metrics.
   alerts:
     enabled: false
+    # Labels of the PrometheusRule, by which Prometheus selects it.
     labels: {}
+    # Labels of every alert, such as {team: staking}.
+    ruleLabels: {}
+    # Severities by alert, such as {KeystewardGraveChange: critical}.
+    severities: {}
+    # The label that tells Kubernetes clusters apart, if one Prometheus has the series of several.
+    clusterLabel: cluster
     # Names of alerts to leave out, such as KeystewardDiskLow.
     disabled: []
     # Where people on call read docs/runbook.md. Each alert links to its section there.

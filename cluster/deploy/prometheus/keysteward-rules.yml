@@ -5,22 +5,65 @@ groups:
     rules:
       - alert: KeystewardScrapeFails
         annotations:
-          description: No other alert can fire. If the nodes are running, the scrape token
-            may have expired or been suspended by a restore.
+          description: No other alert about this cluster can fire. Its nodes are down or
+            unreachable, or they refuse the scrape. Nodes that started sealed or without
+            a leader cannot check a token, so see their /readyz first. Otherwise the token
+            or certificate may have expired, or a restore has suspended the token.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#nothing-can-be-scraped
-          summary: Prometheus cannot scrape any Keysteward node
-        expr: absent(keysteward_leader{job!=""})
+          summary: Prometheus cannot scrape any node of a Keysteward cluster
+        expr: group by (cluster, namespace, job) (last_over_time(keysteward_leader{job!=""}[1h])
+          or ALERTS{alertname="KeystewardScrapeFails"} and on (cluster, namespace, job)
+          up{job!=""}) unless on (cluster, namespace, job) keysteward_leader{job!=""} or
+          on () absent(keysteward_leader{job!=""})
         for: 1m
         keep_firing_for: 2m
         labels:
           severity: critical
+      - alert: KeystewardMemberNotScraped
+        annotations:
+          description: The alerts about this member cannot fire, nor can many others while
+            it leads. Check the targets of Prometheus.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#nothing-can-be-scraped
+          summary: Prometheus does not scrape {{ or $labels.member "a member" }}, although
+            it runs
+        expr: max by (cluster, namespace, job, member) (keysteward_member_up{job!=""}) ==
+          1 unless on (cluster, namespace, job, member) keysteward_member_info{job!=""}
+          unless on (cluster, namespace, job) (keysteward_leader{job!=""} unless on (cluster,
+          namespace, job, instance) keysteward_member_info{job!=""}) and on (cluster, namespace,
+          job) max by (cluster, namespace, job) (sum by (cluster, namespace, job, instance)
+          (keysteward_members{job!=""}) - on (cluster, namespace, job, instance) keysteward_attention{job!="",code="member-unreachable"})
+          > count by (cluster, namespace, job) (keysteward_leader{job!=""}) or on (cluster,
+          namespace, job) max by (cluster, namespace, job) (sum by (cluster, namespace,
+          job, instance) (keysteward_members{job!=""}) - on (cluster, namespace, job, instance)
+          keysteward_attention{job!="",code="member-unreachable"}) > count by (cluster,
+          namespace, job) (keysteward_leader{job!=""})
+        for: 5m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardMemberRestarts
+        annotations:
+          description: Read the end of the log of its former process, and check its memory
+            limit.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-node-is-down
+          summary: '{{ $labels.instance }} has restarted {{ $value }} times within an hour'
+        expr: changes(max by (cluster, namespace, job, instance) (process_start_time_seconds{job!=""}
+          and on (cluster, namespace, job, instance) keysteward_leader{job!=""})[1h:1m])
+          >= on (cluster, namespace, job) group_left () 3 + clamp_max(min by (cluster, namespace,
+          job) (changes(max by (cluster, namespace, job, instance) (process_start_time_seconds{job!=""}
+          and on (cluster, namespace, job, instance) keysteward_leader{job!=""})[1h:1m])),
+          3)
+        keep_firing_for: 2m
+        labels:
+          severity: warning
       - alert: KeystewardNoLeader
         annotations:
           description: Validators that use the remote signer miss every duty. No keys are
             assigned and no deposits are made.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#no-leader
           summary: Keysteward has no leader
-        expr: min by (job) (keysteward_attention{job!="",code="no-leader"}) > 0
+        expr: min by (cluster, namespace, job) (keysteward_attention{job!="",code="no-leader"})
+          > 0
         for: 30s
         keep_firing_for: 2m
         labels:
@@ -31,7 +74,9 @@ groups:
             sealed, or cannot reach each other. See `keysteward cluster status`.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-node-is-down
           summary: The loss of one more node stops Keysteward
-        expr: (keysteward_failure_tolerance{job!=""} == 0) and on (job, instance) (keysteward_leader{job!=""}
+        expr: max by (cluster, namespace, job) (keysteward_failure_tolerance{job!=""} ==
+          0 and on (cluster, namespace, job, instance) keysteward_leader{job!=""} == 1 unless
+          on (cluster, namespace, job, instance) keysteward_attention{job!="",code="member-unreachable"}
           == 1)
         for: 5m
         keep_firing_for: 2m
@@ -55,7 +100,7 @@ groups:
             are assigned. See `keysteward restore status`.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#restore-a-backup
           summary: Restored backup is not confirmed
-        expr: max by (job) (keysteward_restore_open{job!=""}) == 1
+        expr: max by (cluster, namespace, job) (keysteward_restore_open{job!=""}) == 1
         for: 30s
         keep_firing_for: 2m
         labels:
@@ -65,7 +110,7 @@ groups:
           description: Deposits wait. `keysteward deposits list` shows the missing amount.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: Funding account balance is too low
-        expr: max by (job) (keysteward_deposits_waiting{job!="",reason="insufficient-funds"})
+        expr: max by (cluster, namespace, job) (keysteward_deposits_waiting{job!="",reason="insufficient-funds"})
           == 1
         for: 10m
         keep_firing_for: 2m
@@ -77,19 +122,35 @@ groups:
             must act.'
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: 'Deposits wait: {{ $labels.reason }}'
-        expr: max by (job, reason) (keysteward_deposits_waiting{job!="",reason!~"insufficient-funds|daily-limit|deposits-off|deposits-unconfigured"})
+        expr: max by (cluster, namespace, job, reason) (keysteward_deposits_waiting{job!="",reason!~"insufficient-funds|daily-limit|deposits-off|deposits-unconfigured|paid-by-others"})
           == 1
         for: 1h
         keep_firing_for: 2m
         labels:
           severity: warning
+      - alert: KeystewardSeedUsedElsewhere
+        annotations:
+          description: A deposit that this cluster did not make is signed with one of its
+            keys. Stop any other cluster with the same seed, or validators are slashed.
+            It can also be a replay of one of our deposits. `keysteward status` names the
+            transaction.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: Another party may have the seed{{ with $labels.member }}, member {{ .
+            }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{ with $labels.pod_name
+            }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
+        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"seed-used-elsewhere"})
+          or on (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
+          (keysteward_attention{job!="",code=~"seed-used-elsewhere"} > 0))
+        keep_firing_for: 2m
       - alert: KeystewardChainStalled
         annotations:
           description: No new deposits or stake changes are signed. Check the client's beacon
             node and peers.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: Execution client receives no new blocks
-        expr: max by (job) (keysteward_execution_head_age_seconds{job!=""}) > 180
+        expr: max by (cluster, namespace, job) (keysteward_execution_head_age_seconds{job!=""})
+          > 180
         for: 5m
         keep_firing_for: 2m
         labels:
@@ -100,7 +161,8 @@ groups:
             can take over.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: Execution client is syncing
-        expr: max by (job) (keysteward_execution_client_syncing{job!=""}) == 1
+        expr: max by (cluster, namespace, job) (keysteward_execution_client_syncing{job!=""})
+          == 1
         for: 15m
         keep_firing_for: 2m
         labels:
@@ -111,7 +173,7 @@ groups:
             client.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: Beacon node is {{ $labels.code }}
-        expr: max by (job, code) (keysteward_beacon_node_trouble{job!="",code=~"optimistic|syncing"})
+        expr: max by (cluster, namespace, job, code) (keysteward_beacon_node_trouble{job!="",code=~"optimistic|syncing"})
           == 1
         for: 15m
         keep_firing_for: 2m
@@ -122,48 +184,75 @@ groups:
           description: Without a working beacon node, slashings are not noticed and exits
             fail. `keysteward status` names the node.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
-          summary: A beacon node cannot be used
-        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"beacon-node"})
-          > 0
-        for: 2m
+          summary: A beacon node cannot be used{{ with $labels.member }}, member {{ . }}{{
+            end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{ with $labels.pod_name
+            }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
+        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"beacon-node"}) or on (cluster,
+          namespace, job, code) max by (cluster, namespace, job, code, severity) (keysteward_attention{job!="",code=~"beacon-node"}
+          > 0)) and on (cluster, namespace, job, code, member, pool) (ALERTS{alertname="KeystewardBeaconNodeDown"}
+          or count_over_time(group by (cluster, namespace, job, code, member, pool) ((keysteward_attention_subject{job!="",code=~"beacon-node"}
+          or keysteward_attention{job!="",code=~"beacon-node"} > 0))[135s:15s]) >= 9)
         keep_firing_for: 2m
       - alert: KeystewardValidatorSlashed
         annotations:
           description: 'Find and stop the second validator client: it may have more of your
             keys. `keysteward status` names the key.'
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
-          summary: A validator was slashed
-        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"validator-slashed"})
-          > 0
+          summary: A validator was slashed{{ with $labels.member }}, member {{ . }}{{ end
+            }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{ with $labels.pod_name }},
+            pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
+        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"validator-slashed"}) or
+          on (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
+          (keysteward_attention{job!="",code=~"validator-slashed"} > 0))
         keep_firing_for: 2m
       - alert: KeystewardKeyRunsElsewhere
         annotations:
           description: Find and stop the other validator client before the key signs here.
             `keysteward status` names the key.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-key-runs-elsewhere
-          summary: A validator key signs outside the cluster
-        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"key-runs-elsewhere"})
-          > 0
+          summary: A validator key signs outside the cluster{{ with $labels.member }}, member
+            {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{ with $labels.pod_name
+            }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
+        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"key-runs-elsewhere"}) or
+          on (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
+          (keysteward_attention{job!="",code=~"key-runs-elsewhere"} > 0))
         keep_firing_for: 2m
       - alert: KeystewardDutiesMissed
         annotations:
           description: Each missed duty costs rewards and a penalty. `keysteward status`
             names the pod or pool, and the reason if the signer knows it.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#duties-are-missed
-          summary: Validators miss their attestations
-        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"duties-missed|keys-idle"})
-          > 0
-        for: 30s
+          summary: Validators miss their attestations{{ with $labels.member }}, member {{
+            . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{ with $labels.pod_name
+            }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
+        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"duties-missed|keys-idle"})
+          or on (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
+          (keysteward_attention{job!="",code=~"duties-missed|keys-idle"} > 0)) and on (cluster,
+          namespace, job, code, member, pool) (ALERTS{alertname="KeystewardDutiesMissed"}
+          or count_over_time(group by (cluster, namespace, job, code, member, pool) ((keysteward_attention_subject{job!="",code=~"duties-missed|keys-idle"}
+          or keysteward_attention{job!="",code=~"duties-missed|keys-idle"} > 0))[45s:15s])
+          >= 3)
         keep_firing_for: 2m
       - alert: KeystewardKeysUnserved
         annotations:
           description: Keys without any client miss every duty. `keysteward status` names
             the pool, and `keysteward pools get` lists its pods.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#shared-keys-lack-clients
-          summary: Keys of a shared pool lack working validator clients
-        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties"})
-          > 0
-        for: 30s
+          summary: Keys of a shared pool lack working validator clients{{ with $labels.member
+            }}, member {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{
+            with $labels.pod_name }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
+        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties"})
+          or on (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
+          (keysteward_attention{job!="",code=~"keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties"}
+          > 0)) and on (cluster, namespace, job, code, member, pool) (ALERTS{alertname="KeystewardKeysUnserved"}
+          or count_over_time(group by (cluster, namespace, job, code, member, pool) ((keysteward_attention_subject{job!="",code=~"keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties"}
+          or keysteward_attention{job!="",code=~"keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties"}
+          > 0))[45s:15s]) >= 3)
         keep_firing_for: 2m
       - alert: KeystewardProxyUnanswered
         annotations:
@@ -172,8 +261,8 @@ groups:
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: No node answers signing requests of {{ $labels.job }}/{{ $labels.instance
             }}
-        expr: sum by (job, instance) (rate(keysteward_proxy_requests_total{result="unanswered"}[10m]))
-          > 0.1 * sum by (job, instance) (rate(keysteward_proxy_requests_total[10m]))
+        expr: sum by (cluster, namespace, job, instance) (rate(keysteward_proxy_requests_total{job!="",result="unanswered"}[10m]))
+          > 0.1 * sum by (cluster, namespace, job, instance) (rate(keysteward_proxy_requests_total{job!=""}[10m]))
         for: 10m
         keep_firing_for: 2m
         labels:
@@ -184,7 +273,8 @@ groups:
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: The validator client of {{ $labels.job }}/{{ $labels.instance }} does
             not serve its keys
-        expr: min by (job, instance) (keysteward_proxy_ready) == 0
+        expr: min by (cluster, namespace, job, instance) (keysteward_proxy_ready{job!=""})
+          == 0
         for: 35m
         keep_firing_for: 2m
         labels:
@@ -196,7 +286,8 @@ groups:
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: The signers of {{ $labels.job }}/{{ $labels.instance }} belong to different
             clusters
-        expr: max by (job, instance) (keysteward_proxy_clusters) > 1
+        expr: max by (cluster, namespace, job, instance) (keysteward_proxy_clusters{job!=""})
+          > 1
         for: 10m
         keep_firing_for: 2m
         labels:
@@ -206,27 +297,40 @@ groups:
           description: Its validators lose stake and miss their blocks. `keysteward status`
             names the pool.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#duties-are-missed
-          summary: No key of a pool has attested for an epoch
-        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"pool-stopped"})
-          > 0
+          summary: No key of a pool has attested for an epoch{{ with $labels.member }},
+            member {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{ with
+            $labels.pod_name }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
+        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"pool-stopped"}) or on (cluster,
+          namespace, job, code) max by (cluster, namespace, job, code, severity) (keysteward_attention{job!="",code=~"pool-stopped"}
+          > 0))
         keep_firing_for: 2m
       - alert: KeystewardProposalsFailing
         annotations:
           description: '`keysteward status` names the pool or pod, and the reason for each
             block.'
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#blocks-are-lost
-          summary: 'Blocks or their fees are lost: {{ $labels.code }}'
-        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"client-outdated|payload-lost|proposals-failing"})
-          > 0
+          summary: 'Blocks or their fees are lost: {{ $labels.code }}{{ with $labels.member
+            }}, member {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{
+            with $labels.pod_name }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}'
+        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"client-outdated|payload-lost|proposals-failing"})
+          or on (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
+          (keysteward_attention{job!="",code=~"client-outdated|payload-lost|proposals-failing"}
+          > 0))
         keep_firing_for: 2m
       - alert: KeystewardForkUnprepared
         annotations:
           description: '`keysteward status` names the beacon nodes, pods and pools that
             would lose duties or fees.'
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#prepare-for-a-fork
-          summary: Validators are not ready for a fork
-        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"fork-unprepared"})
-          > 0
+          summary: Validators are not ready for a fork{{ with $labels.member }}, member
+            {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{ with $labels.pod_name
+            }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
+        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"fork-unprepared"}) or on
+          (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
+          (keysteward_attention{job!="",code=~"fork-unprepared"} > 0))
         keep_firing_for: 2m
       - alert: KeystewardForkUnsupported
         annotations:
@@ -234,9 +338,13 @@ groups:
             can fail.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-fork-is-not-supported
           summary: 'This version of Keysteward is not ready for a fork: {{ $labels.code
-            }}'
-        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"fork-unknown|slot-length"})
-          > 0
+            }}{{ with $labels.member }}, member {{ . }}{{ end }}{{ with $labels.pool }},
+            pool {{ . }}{{ end }}{{ with $labels.pod_name }}, pod {{ $labels.pod_namespace
+            }}/{{ . }}{{ end }}'
+        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"fork-unknown|slot-length"})
+          or on (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
+          (keysteward_attention{job!="",code=~"fork-unknown|slot-length"} > 0))
         keep_firing_for: 2m
       - alert: KeystewardAttestationsUnconfirmed
         annotations:
@@ -244,19 +352,30 @@ groups:
             chain can cost most of the stake. `keysteward status` shows what each beacon
             node sees.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#attestations-are-not-confirmed
-          summary: The beacon nodes do not confirm attestations
-        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"attestation-refused|attestation-unconfirmed"})
-          > 0
+          summary: The beacon nodes do not confirm attestations{{ with $labels.member }},
+            member {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{ with
+            $labels.pod_name }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
+        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"attestation-refused|attestation-unconfirmed"})
+          or on (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
+          (keysteward_attention{job!="",code=~"attestation-refused|attestation-unconfirmed"}
+          > 0))
         keep_firing_for: 2m
       - alert: KeystewardSigningPaused
         annotations:
           description: Validators miss their duties until you run `keysteward resume`. `keysteward
             pause --list` shows who paused what, and why.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#signing-is-paused
-          summary: Signing is paused
-        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"signing-paused"})
-          > 0
-        for: 5m
+          summary: Signing is paused{{ with $labels.member }}, member {{ . }}{{ end }}{{
+            with $labels.pool }}, pool {{ . }}{{ end }}{{ with $labels.pod_name }}, pod
+            {{ $labels.pod_namespace }}/{{ . }}{{ end }}
+        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"signing-paused"}) or on
+          (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
+          (keysteward_attention{job!="",code=~"signing-paused"} > 0)) and on (cluster, namespace,
+          job, code, member, pool) (ALERTS{alertname="KeystewardSigningPaused"} or count_over_time(group
+          by (cluster, namespace, job, code, member, pool) ((keysteward_attention_subject{job!="",code=~"signing-paused"}
+          or keysteward_attention{job!="",code=~"signing-paused"} > 0))[315s:15s]) >= 21)
         keep_firing_for: 2m
       - alert: KeystewardKeysRest
         annotations:
@@ -264,8 +383,9 @@ groups:
             what is missing.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#keys-stay-in-quarantine
           summary: 'Keys quarantined for 24h: {{ $labels.code }}'
-        expr: max by (job, code) (keysteward_keys_resting{job!=""}) > 0 or on (job) max
-          by (job, code) (keysteward_attention{job!="",code="quarantine-unproven"}) > 0
+        expr: max by (cluster, namespace, job, code) (keysteward_keys_resting{job!=""})
+          > 0 or on (cluster, namespace, job) max by (cluster, namespace, job, code) (keysteward_attention{job!="",code="quarantine-unproven"})
+          > 0
         for: 24h
         keep_firing_for: 2m
         labels:
@@ -276,7 +396,8 @@ groups:
             stopped. Check the network of their Kubernetes nodes and of the leader.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: Leases of {{ $value }} keys expired
-        expr: max by (job) (keysteward_keys_proven{job!="",kind="lease-expired"}) >= 10
+        expr: max by (cluster, namespace, job) (keysteward_keys_proven{job!="",kind="lease-expired"})
+          >= 10
         keep_firing_for: 2m
         labels:
           severity: warning
@@ -286,8 +407,9 @@ groups:
             /readyz, the log, or the label code of keysteward_pod_watch_up.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: '{{ $labels.instance }} cannot watch pods'
-        expr: min by (job, instance) (keysteward_pod_watch_up{job!=""}) == 0 or max by (job,
-          instance) (keysteward_pod_watch_age_seconds{job!=""}) > 600
+        expr: min by (cluster, namespace, job, instance) (keysteward_pod_watch_up{job!=""})
+          == 0 or max by (cluster, namespace, job, instance) (keysteward_pod_watch_age_seconds{job!=""})
+          > 600
         for: 10m
         keep_firing_for: 2m
         labels:
@@ -297,7 +419,8 @@ groups:
           description: See its /readyz. A removed member needs an empty volume to join again.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: '{{ $labels.instance }} is not ready: {{ $labels.check }}'
-        expr: min by (job, instance, check) (keysteward_ready{job!=""}) == 0
+        expr: min by (cluster, namespace, job, instance, check) (keysteward_ready{job!=""})
+          == 0
         for: 15m
         keep_firing_for: 2m
         labels:
@@ -308,7 +431,7 @@ groups:
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-certificate-has-expired
           summary: The certificate of {{ $labels.subject }} on port {{ $labels.port }} expires
             soon
-        expr: min by (job, instance, port, subject) (keysteward_tls_certificate_expiry_timestamp_seconds{job!=""})
+        expr: min by (cluster, namespace, job, instance, port, subject) (keysteward_tls_certificate_expiry_timestamp_seconds{job!=""})
           - time() < 1209600
         for: 10m
         keep_firing_for: 2m
@@ -318,10 +441,17 @@ groups:
         annotations:
           description: '`keysteward status` names it. See "Certificates" in docs/start/kubernetes.md.'
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-certificate-has-expired
-          summary: A certificate has not been renewed in time
-        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"caller-certificate|certificate-expiring"})
-          > 0
-        for: 10m
+          summary: A certificate has not been renewed in time{{ with $labels.member }},
+            member {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{ with
+            $labels.pod_name }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
+        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"caller-certificate|certificate-expiring"})
+          or on (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
+          (keysteward_attention{job!="",code=~"caller-certificate|certificate-expiring"}
+          > 0)) and on (cluster, namespace, job, code, member, pool) (ALERTS{alertname="KeystewardCertificateNotRenewed"}
+          or count_over_time(group by (cluster, namespace, job, code, member, pool) ((keysteward_attention_subject{job!="",code=~"caller-certificate|certificate-expiring"}
+          or keysteward_attention{job!="",code=~"caller-certificate|certificate-expiring"}
+          > 0))[615s:15s]) >= 41)
         keep_firing_for: 2m
       - alert: KeystewardTokenEnds
         annotations:
@@ -329,7 +459,7 @@ groups:
             extend`, or revoke them.'
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-token-expires
           summary: 'Access tokens in use that expire soon or have expired: {{ $value }}'
-        expr: count by (job) (max by (job, id) (keysteward_token_expiry_timestamp_seconds{job!=""}))
+        expr: count by (cluster, namespace, job) (max by (cluster, namespace, job, id) (keysteward_token_expiry_timestamp_seconds{job!=""}))
           > 0
         for: 5m
         keep_firing_for: 2m
@@ -340,9 +470,14 @@ groups:
           description: '`keysteward status` names the tokens. Extend them with `keysteward
             tokens extend`.'
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-token-expires
-          summary: Validators miss their duties because their access tokens have expired
-        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"token-expired"})
-          > 0
+          summary: Validators miss their duties because their access tokens have expired{{
+            with $labels.member }}, member {{ . }}{{ end }}{{ with $labels.pool }}, pool
+            {{ . }}{{ end }}{{ with $labels.pod_name }}, pod {{ $labels.pod_namespace }}/{{
+            . }}{{ end }}
+        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"token-expired"}) or on
+          (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
+          (keysteward_attention{job!="",code=~"token-expired"} > 0))
         keep_firing_for: 2m
       - alert: KeystewardGraveChange
         annotations:
@@ -350,14 +485,14 @@ groups:
             made them, and the former addresses.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-grave-change-was-made
           summary: 'Grave changes of the kind {{ $labels.kind }}: {{ $value }}'
-        expr: max by (job, kind) (keysteward_grave_changes_total{job!=""}) - ( max by (job,
-          kind) (max_over_time(keysteward_grave_changes_total{job!=""}[10m] offset 15m))
-          or max by (job, kind) (max_over_time(keysteward_grave_changes_total{job!=""}[1d]
-          offset 15m)) or max by (job, kind) (min_over_time(keysteward_grave_changes_total{job!=""}[15m]))
+        expr: max by (cluster, namespace, job, kind) (keysteward_grave_changes_total{job!=""})
+          - ( max by (cluster, namespace, job, kind) (max_over_time(keysteward_grave_changes_total{job!=""}[10m]
+          offset 15m)) or max by (cluster, namespace, job, kind) (max_over_time(keysteward_grave_changes_total{job!=""}[1d]
+          offset 15m)) or max by (cluster, namespace, job, kind) (min_over_time(keysteward_grave_changes_total{job!=""}[15m]))
           ) > 0
         keep_firing_for: 2m
         labels:
-          severity: info
+          severity: warning
       - alert: KeystewardAuditFileFails
         annotations:
           description: See its log and /readyz.
@@ -394,19 +529,29 @@ groups:
           description: Pods sign only until their tokens expire. `keysteward status` names
             the members, the reason and the time.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#kubernetes-does-not-review-tokens
-          summary: Kubernetes does not review the tokens of pods
-        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"token-reviews-fail"})
-          > 0
+          summary: Kubernetes does not review the tokens of pods{{ with $labels.member }},
+            member {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{ with
+            $labels.pod_name }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
+        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"token-reviews-fail"}) or
+          on (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
+          (keysteward_attention{job!="",code=~"token-reviews-fail"} > 0))
         keep_firing_for: 2m
       - alert: KeystewardSignInFails
         annotations:
           description: kubectl stops working for them after their sessions end. `keysteward
             status` names the cause.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#people-cannot-sign-in
-          summary: People cannot sign in with the identity provider
-        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"sign-in-fails"})
-          > 0
-        for: 2m
+          summary: People cannot sign in with the identity provider{{ with $labels.member
+            }}, member {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{
+            with $labels.pod_name }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
+        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"sign-in-fails"}) or on
+          (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
+          (keysteward_attention{job!="",code=~"sign-in-fails"} > 0)) and on (cluster, namespace,
+          job, code, member, pool) (ALERTS{alertname="KeystewardSignInFails"} or count_over_time(group
+          by (cluster, namespace, job, code, member, pool) ((keysteward_attention_subject{job!="",code=~"sign-in-fails"}
+          or keysteward_attention{job!="",code=~"sign-in-fails"} > 0))[135s:15s]) >= 9)
         keep_firing_for: 2m
       - alert: KeystewardBackupLate
         annotations:
@@ -414,9 +559,10 @@ groups:
             backup status` and the leader's log.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: Scheduled backup is overdue
-        expr: time() - max by (job) (keysteward_backup_last_success_timestamp_seconds{job!=""})
-          > 2 * max by (job) (keysteward_backup_interval_seconds{job!=""}) unless on (job)
-          keysteward_backup_cluster_empty{job!=""} == 1
+        expr: time() - max by (cluster, namespace, job) (keysteward_backup_last_success_timestamp_seconds{job!=""})
+          > 2 * max by (cluster, namespace, job) (keysteward_backup_interval_seconds{job!=""})
+          unless on (cluster, namespace, job) keysteward_backup_cluster_empty{job!=""} ==
+          1
         for: 15m
         keep_firing_for: 2m
         labels:
@@ -427,7 +573,8 @@ groups:
             volume (see --min-free-disk).
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-disk-is-full
           summary: '{{ $labels.instance }} has too little free disk space'
-        expr: max by (job, instance) (keysteward_disk_low{job!=""}) == 1
+        expr: max by (cluster, namespace, job, instance) (keysteward_disk_low{job!=""})
+          == 1
         for: 2m
         keep_firing_for: 2m
         labels:
@@ -438,7 +585,8 @@ groups:
             a majority is healthy. Check its volume.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-disk-hangs
           summary: The disk of {{ $labels.instance }} hangs
-        expr: max by (job, instance) (keysteward_disk_hangs{job!=""}) == 1
+        expr: max by (cluster, namespace, job, instance) (keysteward_disk_hangs{job!=""})
+          == 1
         for: 30s
         keep_firing_for: 2m
         labels:
@@ -448,20 +596,34 @@ groups:
           description: Signatures and elections that depend on this member are delayed.
             `keysteward status` names the member.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-disk-is-slow
-          summary: A member has a slow disk
-        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"member-slow-disk"})
-          > 0
-        for: 5m
+          summary: A member has a slow disk{{ with $labels.member }}, member {{ . }}{{ end
+            }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{ with $labels.pod_name }},
+            pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
+        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"member-slow-disk"}) or
+          on (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
+          (keysteward_attention{job!="",code=~"member-slow-disk"} > 0)) and on (cluster,
+          namespace, job, code, member, pool) (ALERTS{alertname="KeystewardDiskSlow"} or
+          count_over_time(group by (cluster, namespace, job, code, member, pool) ((keysteward_attention_subject{job!="",code=~"member-slow-disk"}
+          or keysteward_attention{job!="",code=~"member-slow-disk"} > 0))[315s:15s]) >=
+          21)
         keep_firing_for: 2m
       - alert: KeystewardMemberUndialable
         annotations:
           description: Check the firewalls and network policies for the Raft port. `keysteward
             status` names both sides.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-member-cannot-be-dialed
-          summary: A member runs, but others cannot connect to it
-        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"member-undialable"})
-          > 0
-        for: 1m
+          summary: A member runs, but others cannot connect to it{{ with $labels.member
+            }}, member {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{
+            with $labels.pod_name }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
+        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"member-undialable"}) or
+          on (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
+          (keysteward_attention{job!="",code=~"member-undialable"} > 0)) and on (cluster,
+          namespace, job, code, member, pool) (ALERTS{alertname="KeystewardMemberUndialable"}
+          or count_over_time(group by (cluster, namespace, job, code, member, pool) ((keysteward_attention_subject{job!="",code=~"member-undialable"}
+          or keysteward_attention{job!="",code=~"member-undialable"} > 0))[75s:15s]) >=
+          5)
         keep_firing_for: 2m
       - alert: KeystewardProcessorStarved
         annotations:
@@ -469,7 +631,7 @@ groups:
             limit, or move other work off its machine.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#nodes-lack-processor-time
           summary: '{{ $labels.instance }} lacks processor time'
-        expr: max by (job, instance) (rate(keysteward_processor_wait_seconds_total{job!=""}[5m]))
+        expr: max by (cluster, namespace, job, instance) (rate(keysteward_processor_wait_seconds_total{job!=""}[5m]))
           > 0.25
         for: 5m
         keep_firing_for: 2m
@@ -481,7 +643,8 @@ groups:
             the namespaces to allowedNamespaces.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: Pods hold keys in unwatched namespaces
-        expr: max by (job) (keysteward_pods_not_followed{job!=""}) > 0
+        expr: max by (cluster, namespace, job) (keysteward_pods_not_followed{job!=""}) >
+          0
         for: 10m
         keep_firing_for: 2m
         labels:
@@ -492,7 +655,8 @@ groups:
             and keysteward_leader_contact_age_seconds.'
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: Frequent leader changes
-        expr: max by (job) (increase(keysteward_leader_changes_total{job!=""}[1h])) > 5
+        expr: max by (cluster, namespace, job) (increase(keysteward_leader_changes_total{job!=""}[1h]))
+          > 5
         keep_firing_for: 2m
         labels:
           severity: warning
@@ -502,7 +666,7 @@ groups:
             members are behind.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: Raft commits are slow
-        expr: histogram_quantile(0.99, sum by (job, le) (rate(keysteward_commit_duration_seconds_bucket{job!=""}[5m])))
+        expr: histogram_quantile(0.99, sum by (cluster, namespace, job, le) (rate(keysteward_commit_duration_seconds_bucket{job!=""}[5m])))
           > 0.5
         for: 10m
         keep_firing_for: 2m
@@ -514,7 +678,7 @@ groups:
             have continued for 15 minutes. See the logs.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: Outcome of changes is unknown
-        expr: sum by (job) (increase(keysteward_commands_total{job!="",outcome="unknown"}[15m]))
+        expr: sum by (cluster, namespace, job) (increase(keysteward_commands_total{job!="",outcome="unknown"}[15m]))
           > 0
         for: 15m
         keep_firing_for: 2m
@@ -525,7 +689,7 @@ groups:
           description: Its Raft log grows until a snapshot succeeds. See its log output.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: '{{ $labels.instance }} cannot write a snapshot'
-        expr: sum by (job, instance) (increase(keysteward_snapshot_duration_seconds_count{job!="",result="failed"}[1h]))
+        expr: sum by (cluster, namespace, job, instance) (increase(keysteward_snapshot_duration_seconds_count{job!="",result="failed"}[1h]))
           > 0
         keep_firing_for: 2m
         labels:
@@ -535,7 +699,7 @@ groups:
           description: See the "request failed" lines in the log.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: '{{ $labels.method }} {{ $labels.route }} fails'
-        expr: sum by (job, method, route) (rate(keysteward_http_requests_total{job!="",code=~"5..",code!="503"}[5m]))
+        expr: sum by (cluster, namespace, job, method, route) (rate(keysteward_http_requests_total{job!="",code=~"5..",code!="503"}[5m]))
           > 0
         for: 5m
         keep_firing_for: 2m
@@ -547,9 +711,13 @@ groups:
             signs elsewhere, the validators are slashed. `keysteward status` names the pod.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: A validator client asks for slashable signatures, or for keys of another
-            pod
-        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"signature-refused"})
-          > 0
+            pod{{ with $labels.member }}, member {{ . }}{{ end }}{{ with $labels.pool }},
+            pool {{ . }}{{ end }}{{ with $labels.pod_name }}, pod {{ $labels.pod_namespace
+            }}/{{ . }}{{ end }}
+        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"signature-refused"}) or
+          on (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
+          (keysteward_attention{job!="",code=~"signature-refused"} > 0))
         keep_firing_for: 2m
       - alert: KeystewardSignaturesSlow
         annotations:
@@ -557,7 +725,7 @@ groups:
             and the processors' load.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: The remote signer takes longer than a second
-        expr: histogram_quantile(0.99, sum by (job, le) (rate(keysteward_signature_duration_seconds_bucket{job!="",
+        expr: histogram_quantile(0.99, sum by (cluster, namespace, job, le) (rate(keysteward_signature_duration_seconds_bucket{job!="",
           type!~"AGGREGATION_SLOT|SYNC_COMMITTEE_SELECTION_PROOF|VALIDATOR_REGISTRATION|PROPOSER_PREFERENCES"}[5m])))
           > 1
         for: 5m
@@ -569,9 +737,13 @@ groups:
           description: '`keysteward deposits list` shows why deposits wait, and /assignments
             shows which pods wait.'
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
-          summary: A pod waits too long for keys
-        expr: max by (job) (keysteward_oldest_request_age_seconds{job!=""}) > 3600
-        for: 5m
+          summary: A pod waits too long for keys{{ with $labels.member }}, member {{ . }}{{
+            end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{ with $labels.pod_name
+            }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
+        expr: max by (cluster, namespace, job, pool, pod_namespace, pod_name) (keysteward_attention_subject{job!="",code="pod-waiting"})
+          and on (cluster, namespace, job) max by (cluster, namespace, job) (keysteward_oldest_request_age_seconds{job!=""})
+          > 3600 + 300 or on (cluster, namespace, job) max by (cluster, namespace, job)
+          (keysteward_oldest_request_age_seconds{job!=""}) > 3600 + 300
         keep_firing_for: 2m
         labels:
           severity: warning
@@ -580,9 +752,9 @@ groups:
           description: Its logical clouds are not updated. `keysteward clouds clusters check`
             shows why.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
-          summary: The Kubernetes cluster {{ $labels.provider }}/{{ $labels.cluster }} is
-            not usable
-        expr: max by (job, provider, cluster) (keysteward_kubernetes_cluster_state{job!="",state!="ready"})
+          summary: The Kubernetes cluster {{ $labels.provider }}/{{ or $labels.exported_cluster
+            $labels.cluster }} is not usable
+        expr: max by (cluster, namespace, job, provider, exported_cluster) (keysteward_kubernetes_cluster_state{job!="",state!="ready"})
           == 1
         for: 5m
         keep_firing_for: 2m
@@ -592,9 +764,9 @@ groups:
         annotations:
           description: Replace it with `keysteward clouds clusters update`.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
-          summary: The credential for {{ $labels.provider }}/{{ $labels.cluster }} expires
-            within 14 days
-        expr: min by (job, provider, cluster) (keysteward_kubernetes_cluster_credential_expiry_timestamp_seconds{job!=""})
+          summary: The credential for {{ $labels.provider }}/{{ or $labels.exported_cluster
+            $labels.cluster }} expires within 14 days
+        expr: min by (cluster, namespace, job, provider, exported_cluster) (keysteward_kubernetes_cluster_credential_expiry_timestamp_seconds{job!=""})
           - time() < 14 * 86400
         for: 10m
         keep_firing_for: 2m
@@ -605,23 +777,39 @@ groups:
           description: Stake or fees are at risk. `keysteward status` and the web page show
             what is wrong and what to do.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
-          summary: 'Keysteward needs attention: {{ $labels.code }}'
-        expr: max by (job, code, severity) (keysteward_attention{job!="",severity="critical",code!~"block-missed|no-leader|member-kek|member-sealed|restore-unconfirmed|funds-low|deposits-waiting|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties|pool-stopped|client-outdated|payload-lost|proposals-failing|fork-unprepared|fork-unknown|slot-length|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|caller-certificate|certificate-expiring|token-expiring|token-expired|token-reviews-fail|sign-in-fails|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
-          unless on (job, instance) keysteward_attention{job!="",code="no-leader"} > 0)
-          > 0
+          summary: 'Keysteward needs attention: {{ $labels.code }}{{ with $labels.member
+            }}, member {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{
+            with $labels.pod_name }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}'
+        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",severity="critical",code!~"block-missed|no-leader|member-kek|member-sealed|restore-unconfirmed|funds-low|deposits-waiting|seed-used-elsewhere|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties|pool-stopped|client-outdated|payload-lost|proposals-failing|fork-unprepared|fork-unknown|slot-length|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|caller-certificate|certificate-expiring|token-expiring|token-expired|token-reviews-fail|sign-in-fails|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
+          unless on (cluster, namespace, job, instance) keysteward_attention{job!="",code="no-leader"}
+          > 0) or on (cluster, namespace, job, code) max by (cluster, namespace, job, code,
+          severity) (keysteward_attention{job!="",severity="critical",code!~"block-missed|no-leader|member-kek|member-sealed|restore-unconfirmed|funds-low|deposits-waiting|seed-used-elsewhere|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties|pool-stopped|client-outdated|payload-lost|proposals-failing|fork-unprepared|fork-unknown|slot-length|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|caller-certificate|certificate-expiring|token-expiring|token-expired|token-reviews-fail|sign-in-fails|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
+          > 0 unless on (cluster, namespace, job, instance) keysteward_attention{job!="",code="no-leader"}
+          > 0))
         keep_firing_for: 2m
         labels:
           severity: critical
       - alert: KeystewardNeedsAttention
         annotations:
-          description: '`keysteward status` and the web page show what is wrong and what
-            to do.'
+          description: '{{ if eq $labels.code "member-unreachable" }}Restart no other member
+            until it is back: signing could stop. {{ end }}`keysteward status` and the web
+            page show what is wrong and what to do.'
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
-          summary: 'Keysteward needs attention: {{ $labels.code }}'
-        expr: max by (job, code, severity) (keysteward_attention{job!="",severity="warning",code!~"block-missed|no-leader|member-kek|member-sealed|restore-unconfirmed|funds-low|deposits-waiting|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties|pool-stopped|client-outdated|payload-lost|proposals-failing|fork-unprepared|fork-unknown|slot-length|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|caller-certificate|certificate-expiring|token-expiring|token-expired|token-reviews-fail|sign-in-fails|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
-          unless on (job, instance) keysteward_attention{job!="",code="no-leader"} > 0)
-          > 0
-        for: 5m
+          summary: 'Keysteward needs attention: {{ $labels.code }}{{ with $labels.member
+            }}, member {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{
+            with $labels.pod_name }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}'
+        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",severity="warning",code!~"block-missed|no-leader|member-kek|member-sealed|restore-unconfirmed|funds-low|deposits-waiting|seed-used-elsewhere|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties|pool-stopped|client-outdated|payload-lost|proposals-failing|fork-unprepared|fork-unknown|slot-length|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|caller-certificate|certificate-expiring|token-expiring|token-expired|token-reviews-fail|sign-in-fails|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
+          unless on (cluster, namespace, job, instance) keysteward_attention{job!="",code="no-leader"}
+          > 0) or on (cluster, namespace, job, code) max by (cluster, namespace, job, code,
+          severity) (keysteward_attention{job!="",severity="warning",code!~"block-missed|no-leader|member-kek|member-sealed|restore-unconfirmed|funds-low|deposits-waiting|seed-used-elsewhere|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties|pool-stopped|client-outdated|payload-lost|proposals-failing|fork-unprepared|fork-unknown|slot-length|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|caller-certificate|certificate-expiring|token-expiring|token-expired|token-reviews-fail|sign-in-fails|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
+          > 0 unless on (cluster, namespace, job, instance) keysteward_attention{job!="",code="no-leader"}
+          > 0)) and on (cluster, namespace, job, code, member, pool) (ALERTS{alertname="KeystewardNeedsAttention"}
+          or count_over_time(group by (cluster, namespace, job, code, member, pool) ((keysteward_attention_subject{job!="",severity="warning"}
+          or keysteward_attention{job!="",severity="warning"} > 0) unless on (cluster, namespace,
+          job, instance) keysteward_attention{job!="",code="no-leader"} > 0)[315s:15s])
+          >= 21)
         keep_firing_for: 2m
         labels:
           severity: warning

@@ -1,7 +1,7 @@
 // Package checks finds the problems that need a person, which are called attention items.
 //
 // A [Check] is a function from facts to items, with the kinds of those items. Each file has one
-// subject, with its kinds, rules and texts. The mechanism is in seven files:
+// subject, with its kinds, rules and texts. The mechanism is in eight files:
 //
 //   - table.go lists the checks.
 //   - check.go and item.go have the types that a check uses.
@@ -9,6 +9,7 @@
 //   - runner.go runs the checks, and applies grace periods.
 //   - causes.go lets one fault explain others.
 //   - list.go has the result, by caller and by pool, pod and key.
+//   - subject.go says whom the items affect, for the alerts.
 //
 // CONTRIBUTING.md has the recipe for a new item.
 package checks

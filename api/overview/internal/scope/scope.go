@@ -174,6 +174,9 @@ func (s *Scope) Pod() (namespace, name string, isPod bool) {
 	return s.namespace, s.pod, s.level == pod || s.level == podInPool || s.level == holder
 }
 
+// NamedPool returns the pool of which the scope is a part, or "" if it names none.
+func (s *Scope) NamedPool() string { return s.pool }
+
 // Key returns the raw public key, if the scope is a key.
 func (s *Scope) Key() (pubkey []byte, isKey bool) {
 	if s.level != key {

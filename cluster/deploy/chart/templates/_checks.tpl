@@ -73,8 +73,8 @@
 {{- end -}}
 {{- end -}}
 {{- end -}}
-{{- if and .Values.metrics.serviceMonitor.enabled (not .Values.metrics.serviceMonitor.tokenSecret.name) -}}
-{{- fail "metrics.serviceMonitor needs tokenSecret: a Secret with an access token of the role viewer" -}}
+{{- if and .Values.metrics.serviceMonitor.enabled (not .Values.metrics.serviceMonitor.certificateSecret) (not .Values.metrics.serviceMonitor.tokenSecret.name) -}}
+{{- fail "metrics.serviceMonitor needs tokenSecret or certificateSecret: a Secret with an access token or a client certificate of the role viewer" -}}
 {{- end -}}
 {{- end -}}
 

@@ -226,6 +226,12 @@ spec:
   selector:
     matchLabels: {{ $labels }}
   podMetricsEndpoints:
-    - {port: proxy-health, interval: {{ .interval | quote }}}
+    - port: proxy-health
+      interval: {{ .interval | quote }}
+      {{- /* The alerts of a release of the servers' chart skip the proxies that name another one. */}}
+      {{- with join "," $.Values.keysteward.signers | regexFind "[-a-z0-9]+-peers\\.[-a-z0-9]+\\.svc" | splitList "." | compact }}
+      relabelings:
+        - {action: replace, targetLabel: keysteward, replacement: {{ printf "%s/%s" (index . 1) (first . | trimSuffix "-peers") | quote }}}
+      {{- end }}
 {{- end }}
 {{- end }}
