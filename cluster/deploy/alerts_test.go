@@ -20,8 +20,8 @@ import (
 )
 
 type alertRule struct {
-	Alert, Expr string
-	Annotations map[string]string
+	Alert, Expr         string
+	Labels, Annotations map[string]string
 }
 
 // alertRules returns the rules of the chart, and the file that Prometheus would get.
@@ -258,7 +258,7 @@ func TestGraveChangeFiresItsAlert(t *testing.T) {
 	}
 	requireAlertCases(t, []*alertCase{
 		counts("the first change", "0x60 1x60", "0x61 1x59").fires("29m", "alertname", "").
-			fires("31m", "alertname", alert).fires("40m", "severity", "info").fires("50m", "alertname", ""),
+			fires("31m", "alertname", alert).fires("40m", "severity", "warning").fires("50m", "alertname", ""),
 		counts("a change soon after the first scrape", "0 1x60").fires("1m", "alertname", alert),
 		counts("a change while nothing is scraped", "2x20 stale _x80 3x60").
 			fires("52m", "alertname", alert).fires("75m", "alertname", ""),

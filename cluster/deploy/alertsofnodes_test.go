@@ -38,6 +38,12 @@ func TestAlertsFireForRealNodes(t *testing.T) {
 	c := startScrapedCluster(t)
 	c.awaitItems()
 	scenes := []*alertCase{c.alertCase("healthy")}
+	leader := c.leader().ID
+	name := ownName.FindStringSubmatch(c.exported[leader])
+	require.NotNil(t, name)
+	delete(c.exported, leader)
+	blind := c.alertCase("the leader is not scraped", "KeystewardMemberNotScraped")
+	scenes = append(scenes, blind.fires("65m", "member", name[1]))
 
 	_, err := c.api.CreateToken(t.Context(), client.NewToken(), client.TokenGrant{
 		Name: "validator", Role: wire.TokenRolePod, Namespaces: []string{"default"}, Pod: "validator", MaxKeys: 1,
@@ -49,7 +55,9 @@ func TestAlertsFireForRealNodes(t *testing.T) {
 
 	c.voteTwice()
 	c.awaitItems("signature-refused", "token-expiring")
-	scenes = append(scenes, c.alertCase("a double vote", "KeystewardTokenEnds", "KeystewardTwoValidators"))
+	twice := c.alertCase("a double vote", "KeystewardTokenEnds", "KeystewardTwoValidators")
+	scenes = append(scenes, twice.pages("65m", "TokenEnds",
+		`TwoValidators code="signature-refused",pool="default",pod_namespace="default",pod_name="twice"`))
 
 	c.killPool()
 	items := []string{"keys-unserved", "signature-refused", "token-expiring"}
@@ -183,6 +191,7 @@ func (c *scrapedCluster) restartLeader() {
 var (
 	sampleLine = regexp.MustCompile(`(?m)^(keysteward_\w+)(?:\{(.*)\})? (\S+)$`)
 	raisedItem = regexp.MustCompile(`(?m)^keysteward_attention\{code="([a-z-]+)".*\} [1-9]`)
+	ownName    = regexp.MustCompile(`(?m)^keysteward_member_info\{member="(n\d)"\} 1$`)
 	// notReady matches what a node exports until it has caught up with the others.
 	notReady = regexp.MustCompile(`(?m)^keysteward_ready\{.*\} 0$`)
 	// targetLabel matches a label that Prometheus renames, because it gives each target a label of

@@ -35,7 +35,12 @@ func TestPlainRulesMatchTheChartsAlerts(t *testing.T) {
 	require.Len(t, plain.Groups[0].Rules, len(rules), "run make generate")
 	for i, r := range plain.Groups[0].Rules {
 		require.Equal(t, rules[i].Alert, r.Alert)
-		require.NotRegexp(t, `\b(namespace|pod)\s*[,)=!]|kubelet_`, r.Expr, "see scripts/source/manifests")
+		require.NotRegexp(
+			t,
+			`\b(namespace|service|keysteward)\s*[=!]|\bpod\b[^-]|kubelet_`,
+			r.Expr,
+			"see scripts/source/manifests",
+		)
 	}
 	require.NotRegexp(t, `\$labels\.(namespace|pod)\b`, string(plainRules(t)))
 }
