@@ -91,7 +91,7 @@ func (n *Node) raiseLevel(
 	if err != nil {
 		return fmt.Errorf("raise the feature level to %d: %w", level, err)
 	}
-	n.log.Info("feature level raised", "level", level, "before", before)
+	n.log.Info("feature level raised", "feature_level", level, "before", before)
 	return nil
 }
 

@@ -68,7 +68,7 @@ type batch struct {
 func New(out io.Writer, format Format) *Queue { return &Queue{out: out, format: format} }
 
 // Logger returns a logger that writes to the queue.
-func (q *Queue) Logger() *slog.Logger { return slog.New(handler{q.format(q), q}) }
+func (q *Queue) Logger() *slog.Logger { return slog.New(handler{q.format(q), q, builtInFields}) }
 
 // Dropped returns how many lines were lost, because the queue was full or the output returned an
 // error.
@@ -175,11 +175,12 @@ type handler struct {
 	slog.Handler
 
 	queue *Queue
+	taken fieldNames
 }
 
 // Handle implements slog.Handler.
 func (h handler) Handle(ctx context.Context, r slog.Record) error {
-	err := h.Handler.Handle(ctx, r)
+	err := h.Handler.Handle(ctx, h.taken.withUniqueNames(r))
 	if r.Level < slog.LevelError {
 		return err
 	}
@@ -191,10 +192,11 @@ func (h handler) Handle(ctx context.Context, r slog.Record) error {
 
 // WithAttrs implements slog.Handler.
 func (h handler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return handler{h.Handler.WithAttrs(attrs), h.queue}
+	taken, attrs := h.taken.add(attrs)
+	return handler{h.Handler.WithAttrs(attrs), h.queue, taken}
 }
 
 // WithGroup implements slog.Handler.
 func (h handler) WithGroup(name string) slog.Handler {
-	return handler{h.Handler.WithGroup(name), h.queue}
+	return handler{h.Handler.WithGroup(name), h.queue, nil}
 }
