@@ -148,6 +148,17 @@ func (c *epochChart) measure() {
 		c.labels = append(c.labels, label)
 		c.labelWidth = max(c.labelWidth, uniseg.StringWidth(label))
 	}
+	c.fit(epochs)
+	// The percentage of fewer epochs can have more digits.
+	isTooWide := func(row wire.EpochRow) bool { return len(c.shownPercentage(row))+ColumnGap > c.percentWidth }
+	if c.percentWidth > 0 && slices.ContainsFunc(c.grid.Rows, isTooWide) {
+		c.percentWidth = len("99.9 %") + ColumnGap
+		c.fit(epochs)
+	}
+}
+
+// fit decides how many epochs are shown, and which columns give way to them.
+func (c *epochChart) fit(epochs int) {
 	widthLeft := c.Width - c.labelWidth - c.percentWidth - c.healthWidth - 2*ColumnGap
 	if widthLeft-c.keysWidth < min(epochs, fewestEpochs) {
 		c.keysWidth = 0
@@ -293,7 +304,11 @@ func (c *epochChart) percentage(row wire.EpochRow) string {
 	if c.percentWidth == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%*s", c.percentWidth, row.Percentage()+Padded("", ColumnGap))
+	return fmt.Sprintf("%*s", c.percentWidth, c.shownPercentage(row)+Padded("", ColumnGap))
+}
+
+func (c *epochChart) shownPercentage(row wire.EpochRow) string {
+	return wire.EpochRow{Cells: row.Cells[min(c.skipped, len(row.Cells)):]}.Percentage()
 }
 
 func (c *epochChart) health(o wire.ObjectHealth) string {
