@@ -1,11 +1,10 @@
 package events
 
 import (
-	"encoding/hex"
 	"fmt"
 	"strings"
 
-	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/searchtext"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/format"
@@ -46,21 +45,28 @@ func (rd *reader) withVisibleKeys(r record) record {
 	return r
 }
 
-// searchedKeys returns the keys whose public key begins with the search text.
-func searchedKeys(view *fsm.View, lowerCase string) (keys []*fsmpb.Key) {
+// searchedKeys returns the keys whose first or last digits the search has.
+func searchedKeys(view *fsm.View, search searchtext.Search) (keys []*fsmpb.Key) {
 	const minDigits = 4
-	digits := strings.TrimPrefix(lowerCase, "0x")
-	from, err := hex.DecodeString(digits + strings.Repeat("0", len(digits)%2))
-	if err != nil || len(digits) < minDigits {
+	if search.Digits() < minDigits {
 		return nil
 	}
-	for k := range view.Keys(from) {
-		if len(keys) == maxSearchedKeys || !strings.HasPrefix(httpserver.Hex(k.GetPubkey()), "0x"+digits) {
+	for k := range search.Keys(view) {
+		if keys = append(keys, k); len(keys) == maxSearchedKeys {
 			break
 		}
-		keys = append(keys, k)
 	}
 	return keys
+}
+
+// KeyNamedBy returns the only key that a search names, in full or as the web page shortens it. It
+// returns nil if there is no such key.
+func KeyNamedBy(view *fsm.View, typed string) *fsmpb.Key {
+	search := searchtext.Parse(typed)
+	if keys := searchedKeys(view, search); len(keys) == 1 && search.Digits() >= searchtext.ShownDigits {
+		return keys[0]
+	}
+	return nil
 }
 
 // partFor returns the part of a group's record that is about the first of the keys that it lists

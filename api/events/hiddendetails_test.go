@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/internal/searchtext"
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/fsmtest"
@@ -35,8 +36,8 @@ func TestSearchMatchesNoHiddenDetailOrAuthor(t *testing.T) {
 	t.Parallel()
 	rd := newReader(fsmtest.New("c").View(), &access.Caller{})
 	for _, search := range []string{"lido", "kim"} {
-		require.True(t, importByKim(false).mentions(rd, search), search)
-		require.False(t, importByKim(true).mentions(rd, search), search)
+		require.True(t, importByKim(false).mentions(rd, searchtext.Parse(search)), search)
+		require.False(t, importByKim(true).mentions(rd, searchtext.Parse(search)), search)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/internal/searchtext"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/auditaction"
@@ -21,7 +22,7 @@ type Filter struct {
 	Before uint64
 	Area   wire.Area
 	// Search is a text that must occur in the summary, title, action, object, detail or caller.
-	// Letter case is ignored.
+	// Package searchtext has its forms.
 	Search string
 	// Namespace selects the events of the pods in that namespace. Pod narrows that to one pod.
 	Namespace, Pod string
@@ -47,7 +48,7 @@ func List(view *fsm.View, caller access.Caller, f Filter) (list []wire.Event, ne
 func (rd *reader) selectRecords(f Filter) iter.Seq[record] {
 	view := rd.view
 	end := headOf(view).seq + 1
-	search := strings.ToLower(f.Search)
+	search := searchtext.Parse(f.Search)
 	keys := searchedKeys(view, search)
 	return func(yield func(record) bool) {
 		for a := range newestFirst(view, min(end, cmp.Or(f.Before, end))) {
@@ -79,16 +80,16 @@ func podsOf(a *fsmpb.Audit) []string {
 	return fsm.PodsIn(a)
 }
 
-func (r record) mentions(rd *reader, lowerCase string) bool {
-	if lowerCase == "" || anyContains(lowerCase, r.GetAction(), r.GetObject(), titleOf(r.Audit)) {
+func (r record) mentions(rd *reader, search searchtext.Search) bool {
+	if search.Text() == "" || anyContains(search, r.GetAction(), r.GetObject(), titleOf(r.Audit)) {
 		return true
 	}
-	if !r.detailHidden && anyContains(lowerCase, searchedDetail(r.Audit), rd.authorOf(r.Audit)) {
+	if !r.detailHidden && anyContains(search, searchedDetail(r.Audit), rd.authorOf(r.Audit)) {
 		return true
 	}
 	// Every key in a summary also occurs in its record. A search for a key, which is frequent, can
 	// therefore skip building the summary.
-	return !strings.HasPrefix(lowerCase, "0x") && anyContains(lowerCase, r.summary(rd.view))
+	return !strings.HasPrefix(search.Text(), "0x") && anyContains(search, r.summary(rd.view))
 }
 
 // newestFirst iterates backward over the records. It reads them in blocks, because the state can
@@ -114,12 +115,12 @@ func newestFirst(view *fsm.View, before uint64) iter.Seq[*fsmpb.Audit] {
 	}
 }
 
-func anyContains(lowerCase string, texts ...string) bool {
+func anyContains(search searchtext.Search, texts ...string) bool {
 	return slices.ContainsFunc(texts, func(text string) bool {
 		if !strings.HasPrefix(text, "0x") || strings.Contains(text, " ") {
 			// Keys and hashes are already in lower case.
 			text = strings.ToLower(text)
 		}
-		return strings.Contains(text, lowerCase)
+		return search.In(text)
 	})
 }

@@ -72,9 +72,11 @@ func (v *viewRequest) activity() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	search := strings.TrimSpace(v.Param("q"))
-	if k, err := events.FindKey(v.state, "q", search); err == nil && v.call.Caller.ReadsAudit() {
-		return v.keyHistory(k), nil
+	search := v.Param("q")
+	if v.call.Caller.ReadsAudit() {
+		if k := events.KeyNamedBy(v.state, search); k != nil {
+			return v.keyHistory(k), nil
+		}
 	}
 	list := activityList{request: v}
 	filter := events.Filter{Before: before, Area: wire.Area(v.Param("area")), Search: search, Limit: pageRows}

@@ -3,6 +3,7 @@ package page
 import (
 	"cmp"
 	"encoding/hex"
+	"iter"
 	"slices"
 	"strings"
 
@@ -64,19 +65,44 @@ func namespacesOf(sorted []listedPod) (names []string) {
 func (v *viewRequest) assignments() (any, error) {
 	s := v.search()
 	visible := s.visiblePods()
-	named := s.matchingKeys()
 	list := &assignmentList{Namespaces: namespacesOf(visible)}
 	if v.Param("by") != "key" {
-		// If the search matches keys but no pods, the keys are listed instead.
-		if pods := s.pods(visible, named); len(pods) > 0 || len(named) == 0 {
-			v.listPods(list, s, pods)
+		if pods, health, byPod := v.podsToList(s, visible); byPod {
+			v.listPods(list, s, pods, health)
 			return list, nil
 		}
 	}
 	var err error
-	list.Keys, err = v.keyTable(s, visible, named)
+	list.Keys, err = v.keyTable(func(from []byte) iter.Seq[*fsmpb.Key] { return v.keysToList(s, visible, from) })
 	list.Next = list.Keys.Next
 	return list, err
+}
+
+// podsToList returns the pods on all pages of the list by pod. byPod is false if the search matches
+// keys but no pods, so that the keys are listed instead.
+func (v *viewRequest) podsToList(s *search, visible []listedPod) (pods []listedPod, health healthIndex, byPod bool) {
+	pods = s.pods(visible)
+	if len(pods) == 0 && len(s.named) > 0 {
+		return nil, nil, false
+	}
+	health = v.healthOf(overview.Filter{Namespace: s.namespace})
+	if wanted := v.wantedHealth(); wanted != "" {
+		pods = slices.DeleteFunc(pods, func(p listedPod) bool { return health[p.FullName()].State != wanted })
+	}
+	return pods, health, true
+}
+
+// keysToList iterates over the list by key, starting at from.
+func (v *viewRequest) keysToList(s *search, visible []listedPod, from []byte) iter.Seq[*fsmpb.Key] {
+	wanted := v.wantedHealth()
+	return func(yield func(*fsmpb.Key) bool) {
+		for k := range s.keys(visible, from) {
+			matches := wanted == "" || v.cfg.Overview.HealthOfKey(v.call.Caller, v.state, k).State == wanted
+			if matches && !yield(k) {
+				return
+			}
+		}
+	}
 }
 
 // keyTable is one page of a list of keys.
@@ -86,16 +112,12 @@ type keyTable struct {
 	Next    string
 }
 
-func (v *viewRequest) keyTable(s *search, visible []listedPod, named []*fsmpb.Key) (table keyTable, _ error) {
+func (v *viewRequest) keyTable(keys func(from []byte) iter.Seq[*fsmpb.Key]) (table keyTable, _ error) {
 	from, err := hex.DecodeString(v.Param("after"))
 	if err != nil {
 		return table, problem.BadField("after", "expected hex digits")
 	}
-	wanted := v.wantedHealth()
-	for k := range s.keys(visible, named, from) {
-		if wanted != "" && v.cfg.Overview.HealthOfKey(v.call.Caller, v.state, k).State != wanted {
-			continue
-		}
+	for k := range keys(from) {
 		if len(table.Rows) == pageRows {
 			table.Next = hex.EncodeToString(k.GetPubkey())
 			break
@@ -124,11 +146,7 @@ func totalsByNamespace(pods []listedPod) map[string]*namespaceTotals {
 	return groups
 }
 
-func (v *viewRequest) listPods(list *assignmentList, s *search, pods []listedPod) {
-	health := v.healthOf(overview.Filter{Namespace: s.namespace})
-	if wanted := v.wantedHealth(); wanted != "" {
-		pods = slices.DeleteFunc(pods, func(p listedPod) bool { return health[p.FullName()].State != wanted })
-	}
+func (v *viewRequest) listPods(list *assignmentList, s *search, pods []listedPod, health healthIndex) {
 	list.Matches = len(pods)
 	groups := totalsByNamespace(pods)
 	namespace, name, _ := strings.Cut(v.Param("after"), "/")

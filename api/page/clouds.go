@@ -5,10 +5,10 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/searchtext"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -72,7 +72,7 @@ func (v *viewRequest) clouds() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	text := strings.ToLower(strings.TrimSpace(v.Param("q")))
+	text := searchtext.Parse(v.Param("q"))
 	list := &cloudList{Clusters: v.clusterRows(), Suspended: v.suspendedPeople(text)}
 	matches := uint64(0)
 	for k := range v.state.AllClouds() {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keysteward/keysteward/api/internal/searchtext"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -22,10 +23,9 @@ type listedUser struct {
 	found bool
 }
 
-// usersOf returns the users that a cloud has or will have. text is the search in lower case. A user
-// whose identity is being changed is found by both identities, because either person can have
-// access.
-func usersOf(k *fsmpb.LogicalCloud, text string) []listedUser {
+// usersOf returns the users that a cloud has or will have. A user whose identity is being changed
+// is found by both identities, because either person can have access.
+func usersOf(k *fsmpb.LogicalCloud, text searchtext.Search) []listedUser {
 	all := fsm.WantedSettings(k).GetUsers()
 	if fsm.IsUp(k) {
 		all = slices.Concat(all, fsm.PlannedSettings(k).GetUsers())
@@ -51,13 +51,13 @@ func usersOf(k *fsmpb.LogicalCloud, text string) []listedUser {
 	return users
 }
 
-func matchesSearch(text, name string) bool {
-	return text != "" && strings.Contains(strings.ToLower(name), text)
+func matchesSearch(text searchtext.Search, name string) bool {
+	return text.Text() != "" && text.In(strings.ToLower(name))
 }
 
-func cloudMatches(k *fsmpb.LogicalCloud, text string) bool {
+func cloudMatches(k *fsmpb.LogicalCloud, text searchtext.Search) bool {
 	names := append([]string{k.GetProject() + "/" + k.GetMetadata().GetName(), k.GetNamespace()}, k.GetGroups()...)
-	if text == "" || slices.ContainsFunc(names, func(name string) bool { return matchesSearch(text, name) }) {
+	if text.Text() == "" || slices.ContainsFunc(names, func(name string) bool { return matchesSearch(text, name) }) {
 		return true
 	}
 	return slices.ContainsFunc(usersOf(k, text), func(u listedUser) bool { return u.found })
@@ -65,7 +65,7 @@ func cloudMatches(k *fsmpb.LogicalCloud, text string) bool {
 
 // usersToList returns the users for a cloud's row, and how many it leaves out. Those that the
 // search has found come first.
-func usersToList(k *fsmpb.LogicalCloud, text string) (listed []listedUser, more int) {
+func usersToList(k *fsmpb.LogicalCloud, text searchtext.Search) (listed []listedUser, more int) {
 	var found, others []listedUser
 	for _, u := range usersOf(k, text) {
 		if u.found {

@@ -4,16 +4,19 @@ import (
 	"cmp"
 	"encoding/csv"
 	"io"
+	"iter"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// CSVLink returns the address of the current search as CSV.
+// CSVLink returns the address of the current list as CSV.
 func (v *viewRequest) CSVLink() string {
 	query := url.Values{}
 	for _, name := range searchParameters {
@@ -21,7 +24,10 @@ func (v *viewRequest) CSVLink() string {
 			query.Set(name, v.Param(name))
 		}
 	}
-	return strings.TrimSuffix("/assignments.csv?"+query.Encode(), "?")
+	if v.Param("by") != "key" {
+		query.Set("by", "pod")
+	}
+	return "/assignments.csv?" + query.Encode()
 }
 
 // downloadCSV sends all keys that match the search as CSV, without pagination.
@@ -29,30 +35,23 @@ func (s *Service) downloadCSV(c *httpserver.Call) (httpserver.Answer, error) {
 	checked := searchParameters
 	if c.Query.Has("q") && c.Query.Has("ns") && c.Query.Has("state") {
 		// The link of version 0.7.0 has all three, even if they are empty.
-		checked = []string{"pool"}
+		checked = []string{"pool", "health", "by"}
 	}
 	if err := refuseEmptyFilters(c, checked); err != nil {
 		return httpserver.Answer{}, err
 	}
+	if by := c.Query.Get("by"); by != "" && by != "key" && by != "pod" {
+		return httpserver.Answer{}, problem.BadField("by", "%s is neither key nor pod", problem.Quote(by))
+	}
 	v := s.newViewRequest(c)
 	a := httpserver.Stream("text/csv; charset=utf-8", func(out io.Writer) error {
 		w := csv.NewWriter(out)
-		found := v.search()
-		// "waiting" is a status of pods, not of keys. For this filter, export the keys that are
-		// reserved for waiting pods.
-		waiting := found.stateFilter == "waiting"
-		if waiting {
-			found.stateFilter = ""
-		}
 		_ = w.Write([]string{ // A failure is reported later by w.Error.
 			"pubkey", "state", "namespace", "pod", "node", "validator_index", "validator_status",
 			"effective_balance_gwei", "last_signed_epoch", "pool", "pods",
 		})
-		for k := range found.keys(found.visiblePods(), found.matchingKeys(), nil) {
-			if waiting && k.GetReservedBy() == "" {
-				continue
-			}
-			if err := w.Write(v.csvRecord(k)); err != nil {
+		for k, pod := range v.csvKeys() {
+			if err := w.Write(v.csvRecord(k, pod)); err != nil {
 				return err
 			}
 		}
@@ -66,12 +65,61 @@ func (s *Service) downloadCSV(c *httpserver.Call) (httpserver.Answer, error) {
 	return a, nil
 }
 
-func (v *viewRequest) csvRecord(k *fsmpb.Key) []string {
+// csvKeys iterates over the keys of the file, each with the name for its column pod.
+func (v *viewRequest) csvKeys() iter.Seq2[*fsmpb.Key, string] {
+	s := v.search()
+	visible := s.visiblePods()
+	if v.Param("by") == "pod" {
+		if pods, _, byPod := v.podsToList(s, visible); byPod {
+			return s.keysByPod(pods)
+		}
+	}
+	// "waiting" is a status of pods, not of keys. For this filter, export the keys that are
+	// reserved for waiting pods.
+	waiting := s.stateFilter == "waiting"
+	if waiting {
+		s.stateFilter = ""
+	}
+	return func(yield func(*fsmpb.Key, string) bool) {
+		for k := range v.keysToList(s, visible, nil) {
+			if (!waiting || k.GetReservedBy() != "") && !yield(k, cmp.Or(v.podsOf(k)...)) {
+				return
+			}
+		}
+	}
+}
+
+// keysByPod iterates over the keys that the list by pod shows, and in a list of waiting pods also
+// over their reserved keys. A key that several of the pods share comes once, with the first of them.
+func (s *search) keysByPod(pods []listedPod) iter.Seq2[*fsmpb.Key, string] {
+	return func(yield func(*fsmpb.Key, string) bool) {
+		seen := make(map[string]bool)
+		for _, p := range pods {
+			all := s.matchesPod(p)
+			pubkeys := p.holding.Keys
+			if s.stateFilter == "waiting" {
+				pubkeys = slices.Concat(pubkeys, p.request.GetReserved())
+			}
+			for _, pubkey := range pubkeys {
+				k := s.state.Key(pubkey)
+				if seen[string(pubkey)] || (!all && !s.isNamed[string(pubkey)]) || !s.sees(k) {
+					continue
+				}
+				seen[string(pubkey)] = true
+				if !yield(k, p.FullName()) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (v *viewRequest) csvRecord(k *fsmpb.Key, pod string) []string {
 	var pods []string
 	for _, p := range v.call.PodsOf(k) {
 		pods = append(pods, p.FullName())
 	}
-	namespace, name, _ := strings.Cut(cmp.Or(v.podsOf(k)...), "/")
+	namespace, name, _ := strings.Cut(pod, "/")
 	node := v.state.Allocation(namespace, name).GetNode()
 	for m := range v.state.PoolPodsNamed(namespace, name) {
 		node = m.GetNode()

@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/keysteward/keysteward/api/internal/searchtext"
 	"github.com/keysteward/keysteward/api/page/internal/address"
 	"github.com/keysteward/keysteward/api/page/static"
 	"github.com/keysteward/keysteward/node/format"
@@ -27,7 +28,6 @@ var templateFuncs = template.FuncMap{
 	"gwei":        func(wei string) string { return formatDecimal(wei, format.GweiDigits, false) },
 	"time":        func(t time.Time) template.HTML { return timeElement(t, "") },
 	"exact":       func(t time.Time) template.HTML { return timeElement(t, " data-seconds") },
-	"date":        func(t time.Time) string { return t.UTC().Format("Jan 2 15:04 MST") },
 	"seconds":     func(n int64) time.Duration { return time.Duration(n) * time.Second },
 	"age":         func(ms int64) time.Duration { return (time.Duration(ms) * time.Millisecond).Round(time.Second) },
 	"join":        strings.Join,
@@ -104,7 +104,7 @@ func abbreviate(value string) string {
 	if len(value) < 20 {
 		return value
 	}
-	return value[:8] + "…" + value[len(value)-6:]
+	return value[:len("0x")+searchtext.ShownDigits] + "…" + value[len(value)-searchtext.ShownDigits:]
 }
 
 func capitalize(text string) string {
@@ -130,6 +130,10 @@ func timeElement(t time.Time, attribute string) template.HTML {
 	return template.HTML(`<time datetime="` + t.Format(time.RFC3339) + `"` + attribute +
 		`>` + t.Format("2006-01-02 15:04 MST") + `</time>`)
 }
+
+// writtenTime formats a time for a place that cannot hold an element. The page's script finds it,
+// and converts it to local time.
+func writtenTime(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 MST") }
 
 // textPart is a piece of text, optionally followed by a value that can be copied.
 type textPart struct{ Text, Value string }

@@ -45,7 +45,8 @@ type gridRow struct {
 	wire.ObjectHealth
 
 	Label, Link, Source, Summary string
-	Percentage                   string
+	// Percentage counts all cells, and NarrowPercentage those that a narrow screen shows.
+	Percentage, NarrowPercentage string
 	Cells                        []gridCell
 }
 
@@ -82,7 +83,7 @@ func newGrid(whole wire.EpochGrid) *grid {
 	}
 	times := make([]string, epochs)
 	for i := range times {
-		times[i] = fmt.Sprintf("Epoch %s, %s: ", groupDigits(g.FirstEpoch+int64(i)), clockTime(epochStart(g, i)))
+		times[i] = fmt.Sprintf("Epoch %s, %s: ", groupDigits(g.FirstEpoch+int64(i)), writtenTime(epochStart(g, i)))
 	}
 	for _, r := range g.Rows {
 		drawn.Rows = append(drawn.Rows, gridRowOf(r, times))
@@ -96,13 +97,12 @@ func epochStart(g wire.EpochGrid, cell int) time.Time {
 	return g.Start.Add(time.Duration(int64(cell)*g.EpochSeconds) * time.Second)
 }
 
-func clockTime(t time.Time) string { return t.UTC().Format("15:04:05 MST") }
-
 func gridRowOf(r wire.EpochRow, times []string) gridRow {
 	name := objectName(r.Object)
 	row := gridRow{
 		ObjectHealth: r.Object, Label: name, Summary: r.Summary,
 		Percentage: r.Percentage(), Source: sourceLabels[r.Source],
+		NarrowPercentage: wire.EpochRow{Cells: r.Cells[max(0, len(r.Cells)-phoneEpochs):]}.Percentage(),
 	}
 	switch r.Object.Kind {
 	case wire.ObjectKindPool:
@@ -206,7 +206,7 @@ func newTimeline(g wire.EpochGrid, epochs int) timeline {
 func percent(n float64) string { return strconv.FormatFloat(n, 'f', 2, 64) + "%" }
 
 func leaderSpanText(l wire.LeaderSpan) string {
-	return cmp.Or(l.Name, "No leader") + " from " + clockTime(l.Since)
+	return cmp.Or(l.Name, "No leader") + " from " + writtenTime(l.Since)
 }
 
 func leaderSummary(leaders []wire.LeaderSpan) string {

@@ -36,13 +36,13 @@ func TestGridLeadersAlignWithTheirCells(t *testing.T) {
 	t.Parallel()
 	drawn := newGrid(exampleGrid())
 	require.Equal(t, []leaderSpan{
-		{"n1", "n1 from 09:00:00 UTC", "0.00%", "25.00%", false},
-		{"n2", "n2 from 10:16:00 UTC", "25.00%", "56.25%", true},
-		{"n3", "n3 from 10:52:00 UTC", "81.25%", "18.75%", true},
+		{"n1", "n1 from 2027-01-04 09:00:00 UTC", "0.00%", "25.00%", false},
+		{"n2", "n2 from 2027-01-04 10:16:00 UTC", "25.00%", "56.25%", true},
+		{"n3", "n3 from 2027-01-04 10:52:00 UTC", "81.25%", "18.75%", true},
 	}, drawn.Wide.Terms)
 	require.Equal(t, []leaderSpan{
-		{"n2", "n2 from 10:16:00 UTC", "0.00%", "50.00%", false},
-		{"n3", "n3 from 10:52:00 UTC", "50.00%", "50.00%", true},
+		{"n2", "n2 from 2027-01-04 10:16:00 UTC", "0.00%", "50.00%", false},
+		{"n3", "n3 from 2027-01-04 10:52:00 UTC", "50.00%", "50.00%", true},
 	}, drawn.Narrow.Terms)
 }
 
@@ -71,7 +71,7 @@ func TestGridBeginsWithWhatIsKnownAndFoldsTheRest(t *testing.T) {
 	var page strings.Builder
 	require.NoError(t, templates().ExecuteTemplate(&page, "grid", newGrid(g)))
 	require.Equal(t, 2, strings.Count(page.String(), `title="Epoch `))
-	require.Contains(t, page.String(), `title="Epoch 1,062, 11:02:00 UTC: done"`)
+	require.Contains(t, page.String(), `title="Epoch 1,062, 2027-01-04 11:02:00 UTC: done"`)
 	require.Contains(t, page.String(), "No epoch is known of 2 other rows")
 	require.Contains(t, page.String(), "This node has restarted")
 	require.NotContains(t, page.String(), "more row")
@@ -85,9 +85,9 @@ func TestGridSaysInWordsWhatItDraws(t *testing.T) {
 	var page strings.Builder
 	require.NoError(t, templates().ExecuteTemplate(&page, "grid", newGrid(exampleGrid(partly))))
 	for _, text := range []string{
-		`class="is-partly fill-8 lost" title="Epoch 1,063, 11:03:00 UTC: ` +
+		`class="is-partly fill-8 lost" title="Epoch 1,063, 2027-01-04 11:03:00 UTC: ` +
 			`partly done, 3 of 4 attestations on chain, 2 blocks, 1 lost block"`,
-		`title="Epoch 1,000, 10:00:00 UTC: not known"`, `aria-label="A sentence."`, `>Not known</span>`,
+		`title="Epoch 1,000, 2027-01-04 10:00:00 UTC: not known"`, `aria-label="A sentence."`, `>Not known</span>`,
 		"<strong>75 %</strong> on chain", "“On chain” counts", `<a href="/ui/epochs">2 more rows</a>`,
 	} {
 		require.Contains(t, page.String(), text)

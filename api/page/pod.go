@@ -1,12 +1,16 @@
 package page
 
 import (
+	"bytes"
+	"iter"
 	"slices"
 	"strings"
 
+	"github.com/keysteward/keysteward/api/events"
 	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/shell"
 )
@@ -24,7 +28,10 @@ type podPage struct {
 	Lost     []lostKeys
 	Needs    attentionRows
 	Refusals []wire.SigningRefusals
-	Keys     keyTable
+	// Keys are the former keys if there are no Parts. FormerPools are then the shared pools that the
+	// pod has left.
+	Keys        keyTable
+	FormerPools []string
 
 	MayPause, MayRelease, MayWithdraw bool
 }
@@ -48,7 +55,7 @@ func (v *viewRequest) pod() (any, error) {
 			problem.Quote(page.FullName))
 	}
 	v.View.Title = "Pod " + page.FullName
-	s := &search{state: v.state, call: v.call, namespace: namespace, index: -1}
+	s := &search{state: v.state, call: v.call, namespace: namespace}
 	pods := slices.DeleteFunc(s.visiblePods(), func(p listedPod) bool { return p.FullName() != page.FullName })
 	v.addParts(page, s, pods)
 	v.addLostKeys(page)
@@ -58,10 +65,27 @@ func (v *viewRequest) pod() (any, error) {
 			page.Refusals = append(page.Refusals, r)
 		}
 	}
+	if len(pods) == 0 {
+		return page, v.addFormerKeys(page)
+	}
 	var err error
-	page.Keys, err = v.keyTable(s, pods, nil)
+	page.Keys, err = v.keyTable(func(from []byte) iter.Seq[*fsmpb.Key] { return s.keys(pods, from) })
 	page.Keys.Columns.Pods = slices.ContainsFunc(page.Keys.Rows, func(k keyRow) bool { return len(k.Pods) > 1 })
 	return page, err
+}
+
+// addFormerKeys adds nothing for a caller who may not learn which pods had a key.
+func (v *viewRequest) addFormerKeys(page *podPage) (err error) {
+	var keys []*fsmpb.Key
+	if v.ReadsAudit() {
+		keys, page.FormerPools = events.FormerKeys(v.state, page.FullName)
+	}
+	page.Keys, err = v.keyTable(func(from []byte) iter.Seq[*fsmpb.Key] {
+		return slices.Values(slices.DeleteFunc(keys, func(k *fsmpb.Key) bool {
+			return bytes.Compare(k.GetPubkey(), from) < 0
+		}))
+	})
+	return err
 }
 
 func (v *viewRequest) addParts(page *podPage, s *search, pods []listedPod) {

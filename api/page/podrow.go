@@ -59,7 +59,7 @@ func (v *viewRequest) podRow(s *search, p listedPod, open bool) podRow {
 		if h.Remote {
 			epoch = max(epoch, v.signedEpoch(pubkey))
 		}
-		if open && len(row.Keys) < pageRows && (all || s.matchesKey(k)) {
+		if open && len(row.Keys) < pageRows && (all || s.isNamed[string(pubkey)]) {
 			row.Keys = append(row.Keys, v.keyRow(k))
 		}
 	}
@@ -89,13 +89,26 @@ func (v *viewRequest) poolPod(p listedPod) wire.PoolPod {
 	}
 	stored := p.holding.PoolPod
 	state := fsm.PoolPodState(stored)
-	return wire.PoolPod{State: state, Working: state != "silent" && stored.GetWork() == fsmpb.PoolPod_WORK_WORKING}
+	return wire.PoolPod{
+		Namespace: p.GetNamespace(), Pod: p.GetName(), State: state,
+		Working: state != "silent" && stored.GetWork() == fsmpb.PoolPod_WORK_WORKING,
+	}
+}
+
+// SharedState returns the label for the state of a pod of a shared pool. The API's "failed" also
+// stands for a pod that does not attest because it is paused.
+func (v *viewRequest) SharedState(pool string, p wire.PoolPod) string {
+	targets := fsm.TargetsOfPod(&fsmpb.Pod{Namespace: p.Namespace, Name: p.Pod}, pool)
+	if p.State == "failed" && v.state.FirstPause(targets) != nil {
+		return wire.HealthStatePaused.Label()
+	}
+	return capitalize(p.State)
 }
 
 func (v *viewRequest) podState(p listedPod) string {
 	switch {
 	case p.holding.PoolPod != nil:
-		return capitalize(v.poolPod(p).State)
+		return v.SharedState(v.state.PoolName(p.pool()), v.poolPod(p))
 	case p.hasState("quarantined"):
 		return "Quarantined"
 	case p.request != nil:

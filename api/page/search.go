@@ -3,15 +3,14 @@ package page
 import (
 	"bytes"
 	"cmp"
-	"encoding/hex"
 	"iter"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/internal/problem"
+	"github.com/keysteward/keysteward/api/internal/searchtext"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
@@ -19,27 +18,23 @@ import (
 
 // search selects pods and keys by the parameters q, ns, pool and state.
 type search struct {
-	state                              *fsm.View
-	call                               *httpserver.Call
-	text, namespace, pool, stateFilter string
-	// digits is the search text as a hexadecimal prefix of a public key. It is empty if the text is
-	// not such a prefix.
-	digits []byte
-	// index is the search text as a validator index. It is -1 if the text is not used as an index.
-	index int64
+	state                        *fsm.View
+	call                         *httpserver.Call
+	namespace, pool, stateFilter string
+	text                         searchtext.Search
+	// named has the keys whose validator index or public key matches the text. isNamed has their
+	// public keys.
+	named   []*fsmpb.Key
+	isNamed map[string]bool
 	// silent has the public keys that silentFilter selects. It is nil with any other filter.
 	silent map[string]bool
 }
-
-// pubkeyPrefixPattern matches the start of a public key. Without 0x it requires eight digits,
-// because a shorter text is more likely part of a name or a validator index.
-var pubkeyPrefixPattern = regexp.MustCompile(`^(?:0x([0-9a-f]{1,96})|([0-9a-f]{8,96}))(?:….*)?$`)
 
 // silentFilter is the value of the parameter state for the keys that the overview counts as silent,
 // because they have not attested recently.
 const silentFilter = "silent"
 
-var searchParameters = []string{"q", "ns", "pool", "state"}
+var searchParameters = []string{"q", "ns", "pool", "state", "health", "by"}
 
 // refuseEmptyFilters keeps a script's unset variable from selecting all keys.
 func refuseEmptyFilters(c *httpserver.Call, names []string) error {
@@ -56,21 +51,16 @@ func (s *Service) newSearch(c *httpserver.Call) *search {
 		state:       c.View,
 		call:        c,
 		pool:        c.Query.Get("pool"),
-		index:       -1,
-		text:        strings.ToLower(strings.TrimSpace(c.Query.Get("q"))),
+		text:        searchtext.Parse(c.Query.Get("q")),
 		namespace:   c.Query.Get("ns"),
 		stateFilter: c.Query.Get("state"),
 	}
-	if m := pubkeyPrefixPattern.FindStringSubmatch(wanted.text); m != nil {
-		wanted.digits = []byte(m[1] + m[2])
+	wanted.named = wanted.matchingKeys()
+	wanted.isNamed = make(map[string]bool, len(wanted.named))
+	for _, k := range wanted.named {
+		wanted.isNamed[string(k.GetPubkey())] = true
 	}
-	if c.Caller.Role == "" { // Anonymous callers learn nothing about validators.
-		return wanted
-	}
-	if n, err := strconv.ParseUint(strings.TrimPrefix(wanted.text, "index:"), 10, 63); err == nil {
-		wanted.index = httpserver.Int(n)
-	}
-	if wanted.stateFilter == silentFilter {
+	if wanted.stateFilter == silentFilter && c.Caller.Role != "" {
 		wanted.silent = s.cfg.Overview.SilentKeys()
 	}
 	return wanted
@@ -151,39 +141,26 @@ func (s *search) inNamespace(namespace string) bool {
 func (s *search) inPool(id uint32) bool { return s.pool == "" || s.pool == s.state.PoolName(id) }
 
 func (s *search) matchesPod(p listedPod) bool {
-	return s.text == "" || strings.Contains(p.FullName(), s.text) || strings.EqualFold(p.GetUid(), s.text) ||
-		strings.Contains(strings.ToLower(p.holding.Node), s.text)
+	return s.text.In(p.FullName()) || strings.EqualFold(p.GetUid(), s.text.Text()) ||
+		s.text.In(strings.ToLower(p.holding.Node))
 }
 
-func (s *search) matchesKeyPrefix(pubkey []byte) bool {
-	if len(s.digits) == 0 {
-		return false
-	}
-	var digits [2 * fsm.PubkeyLength]byte
-	prefix := pubkey[:min(len(pubkey), len(s.digits)/2+1)]
-	return bytes.HasPrefix(hex.AppendEncode(digits[:0], prefix), s.digits)
-}
-
-func (s *search) matchesKey(k *fsmpb.Key) bool {
-	namesIndex := s.index >= 0 && httpserver.Int(k.GetValidatorIndex()) == s.index && k.GetValidatorStatus() != ""
-	return namesIndex || s.matchesKeyPrefix(k.GetPubkey())
-}
-
-// matchingKeys returns the keys whose public key or validator index matches the search. Only a
-// search for an index scans all keys.
+// matchingKeys returns the keys whose validator index or public key matches the search. A number
+// that is the index of a key finds only that key, although it can also be digits of another.
 func (s *search) matchingKeys() (named []*fsmpb.Key) {
-	var from []byte
-	if s.index < 0 {
-		from, _ = hex.DecodeString(string(s.digits) + strings.Repeat("0", len(s.digits)%2))
-	}
-	for k := range s.state.Keys(from) {
-		if s.matchesKey(k) {
-			named = append(named, k)
-		} else if s.index < 0 {
-			break
+	index, err := strconv.ParseUint(strings.TrimPrefix(s.text.Text(), "index:"), 10, 63)
+	if err == nil && s.call.Caller.Role != "" { // Anonymous callers learn nothing about validators.
+		for k := range s.state.Keys(nil) {
+			if k.GetValidatorIndex() == index && k.GetValidatorStatus() != "" && s.sees(k) {
+				named = append(named, k)
+			}
 		}
 	}
-	return named
+	// Fewer digits than the page shows are more likely a part of a name.
+	if named != nil || (s.text.IsBare() && s.text.Digits() < searchtext.ShownDigits) {
+		return named
+	}
+	return slices.Collect(s.text.Keys(s.state))
 }
 
 // holderName returns the name of the pod that holds or has reserved a key, or "" if there is no
@@ -196,9 +173,9 @@ func holderName(k *fsmpb.Key) string {
 }
 
 // pods returns the visible pods that match the search.
-func (s *search) pods(visible []listedPod, named []*fsmpb.Key) []listedPod {
+func (s *search) pods(visible []listedPod) []listedPod {
 	owners := make(map[string]bool)
-	for _, k := range named {
+	for _, k := range s.named {
 		owners[holderName(k)] = true
 		for _, p := range s.call.PodsOf(k) {
 			owners[p.FullName()] = true
@@ -214,16 +191,12 @@ func (s *search) pods(visible []listedPod, named []*fsmpb.Key) []listedPod {
 // holdings filters the pods by the search. A pod that matches the text keeps all its keys. Any
 // other pod keeps only its matching keys, and is dropped if it has none.
 func (s *search) holdings(all iter.Seq[shares.Holding]) iter.Seq[shares.Holding] {
-	named := make(map[string]bool)
-	for _, k := range s.matchingKeys() {
-		named[string(k.GetPubkey())] = true
-	}
 	return func(yield func(shares.Holding) bool) {
 		for h := range all {
 			matches := s.matchesPod(listedPod{Pod: h.Pod, holding: h})
 			if !matches {
 				h.Keys = slices.DeleteFunc(slices.Clone(h.Keys), func(pubkey []byte) bool {
-					return !named[string(pubkey)]
+					return !s.isNamed[string(pubkey)]
 				})
 				matches = len(h.Keys) > 0
 			}
@@ -235,10 +208,10 @@ func (s *search) holdings(all iter.Seq[shares.Holding]) iter.Seq[shares.Holding]
 }
 
 // keys iterates over the matching keys in the order of their public keys, starting at from.
-func (s *search) keys(visible []listedPod, named []*fsmpb.Key, from []byte) iter.Seq[*fsmpb.Key] {
+func (s *search) keys(visible []listedPod, from []byte) iter.Seq[*fsmpb.Key] {
 	candidates := s.state.Keys(from)
-	if s.text != "" || s.namespace != "" {
-		candidates = s.keysOf(visible, named, from)
+	if s.text.Text() != "" || s.namespace != "" {
+		candidates = s.keysOf(visible, from)
 	}
 	return func(yield func(*fsmpb.Key) bool) {
 		for k := range candidates {
@@ -258,7 +231,7 @@ func (s *search) sees(k *fsmpb.Key) bool {
 
 // keysOf iterates over the keys that match the search text, and over the keys of the pods that
 // match it.
-func (s *search) keysOf(visible []listedPod, named []*fsmpb.Key, from []byte) iter.Seq[*fsmpb.Key] {
+func (s *search) keysOf(visible []listedPod, from []byte) iter.Seq[*fsmpb.Key] {
 	// The keys are split into buckets by their first byte, so that only the buckets needed for the
 	// current page have to be sorted.
 	var buckets [256][][]byte
@@ -269,7 +242,7 @@ func (s *search) keysOf(visible []listedPod, named []*fsmpb.Key, from []byte) it
 			}
 		}
 	}
-	for _, k := range named {
+	for _, k := range s.named {
 		namespace, _, _ := strings.Cut(holderName(k), "/")
 		add(namespace, k.GetPubkey())
 		for _, p := range s.call.PodsOf(k) {

@@ -2,7 +2,6 @@ package page
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -23,8 +22,8 @@ func (v *viewRequest) showSigning(row *podRow, p listedPod) {
 	}
 	for _, next := range d.Upcoming {
 		if next.Namespace == p.GetNamespace() && next.Pod == p.GetName() {
-			row.Duties += fmt.Sprintf("It proposes a block at %s UTC: do not restart it before then.",
-				next.At.UTC().Format(time.TimeOnly))
+			row.Duties += fmt.Sprintf("It proposes a block at %s: do not restart it before then.",
+				writtenTime(next.At))
 			break
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/searchtext"
 )
 
 // suspendedList has the first suspended people who match the search. More counts the other matches.
@@ -20,7 +21,7 @@ type suspendedRow struct {
 }
 
 // suspendedPeople returns nothing for a caller with limits, who cannot read /v1/suspensions either.
-func (v *viewRequest) suspendedPeople(text string) (list suspendedList) {
+func (v *viewRequest) suspendedPeople(text searchtext.Search) (list suspendedList) {
 	if v.Limited() {
 		return list
 	}
@@ -31,7 +32,7 @@ func (v *viewRequest) suspendedPeople(text string) (list suspendedList) {
 			person += " (subject " + found + ")"
 		}
 		switch {
-		case text != "" && !matchesSearch(text, s.GetEmail()+s.GetSubject()+" "+found):
+		case text.Text() != "" && !matchesSearch(text, s.GetEmail()+s.GetSubject()+" "+found):
 		case len(list.Rows) == pageClouds:
 			list.More++
 		default:

@@ -172,6 +172,8 @@ func (v *viewRequest) render(shown view) (main []byte, err error) {
 
 func (v *viewRequest) SignedIn() bool           { return v.call.Caller.Role != "" }
 func (v *viewRequest) Limited() bool            { return v.call.Caller.Limited() }
+func (v *viewRequest) Limits() string           { return v.call.Caller.Limits() }
+func (v *viewRequest) ReadsAudit() bool         { return v.call.Caller.ReadsAudit() }
 func (v *viewRequest) May(name string) bool     { return action.Offered(name, v.call.Caller) }
 func (v *viewRequest) Param(name string) string { return v.call.Query.Get(name) }
 func (v *viewRequest) LastEvent() string        { return events.LastID(v.state) }

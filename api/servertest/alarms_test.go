@@ -213,7 +213,7 @@ var alarmScenarios = map[string]struct {
 		w.configure("SLOT_DURATION_MS_ZETA", "2000")
 		w.run(1)
 		require.Len(w, w.overview().Chain.ScheduledForks, 1)
-		require.Contains(w, w.overviewPage(), "It forks to Gloas on Jan 14")
+		require.Regexp(w, `It forks to Gloas on [^.]*\d-01-14 `, w.overviewPage())
 	}},
 	"Gloas is more than two weeks away": {"", func(w *alarmWorld) {
 		w.publishGloas(15)

@@ -221,5 +221,5 @@ func TestEmptyFiltersDoNotSelectAllKeys(t *testing.T) {
 	}
 	assert.Equal(t, http.StatusOK, h.get("/assignments.csv?q=&ns=&state=").Code, "the link of 0.7.0")
 	page := h.get("/assignments?q=+&ns=default&pool=", func(r *http.Request) { r.Header.Set("Accept", "text/html") })
-	assert.Contains(t, page.Body.String(), `href="/assignments.csv?ns=default"`)
+	assert.Contains(t, page.Body.String(), `href="/assignments.csv?by=pod&amp;ns=default"`)
 }

@@ -74,8 +74,11 @@ func TestKeyAndPodPagesShowADeadValidatorFirst(t *testing.T) {
 		rows := map[string]string{"/assignments?": `id="pod-default/web"`, "/assignments?by=key&": `id="key-`}
 		for list, row := range rows {
 			require.Contains(h, h.pageText(list+"health=failing"), row)
-			require.NotContains(h, h.pageText(list+"health=failing"), "Download CSV")
 			require.NotContains(h, h.pageText(list+"health=working"), row)
+		}
+		for _, file := range []string{"/assignments.csv?by=pod&", "/assignments.csv?"} {
+			require.Contains(h, h.get(file+"health=failing").Body.String(), key)
+			require.NotContains(h, h.get(file+"health=working").Body.String(), key)
 		}
 	})
 }

@@ -42,6 +42,8 @@ type fixture struct {
 	server *httptest.Server
 	// dead makes the node drop every request.
 	dead atomic.Bool
+	// afterPost runs when a POST request has been handled, before its answer is sent.
+	afterPost atomic.Pointer[func()]
 }
 
 func (f *fixture) Leads() bool                       { return true }
@@ -87,6 +89,9 @@ func newFixture(t *testing.T, change ...func(*api.Config)) *fixture {
 			panic(http.ErrAbortHandler)
 		}
 		handler.ServeHTTP(w, r)
+		if after := f.afterPost.Load(); after != nil && r.Method == http.MethodPost {
+			(*after)()
+		}
 	}))
 	t.Cleanup(func() { s.Stop(); f.server.Close() })
 	f.url = f.server.URL

@@ -57,10 +57,7 @@ func TestMissedDutiesAndPauses(t *testing.T) {
 	})
 	f.assign("core", "files-0", "kube-1", 4)
 	f.assign("core", "earlier", "kube-1", 4)
-	f.Must(fsmpb.NewCommand(&fsmpb.Release{
-		Namespace: "core", Pod: "earlier", Fence: f.View().Allocation("core", "earlier").GetFence(),
-		Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
-	}))
+	f.release("core", "earlier")
 	pod := &fsmpb.Pod{Namespace: "core", Name: "remote-0", Uid: "r"}
 	f.Must(fsmpb.NewCommand(&fsmpb.AllocateToSigner{Pod: pod, Keys: 4}))
 	b := newTab(t, f.url)

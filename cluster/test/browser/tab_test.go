@@ -131,13 +131,20 @@ func (b *tab) click(text string) {
 // clickOn clicks with the mouse on the element that an expression returns.
 func (b *tab) clickOn(control string) {
 	b.Helper()
+	at := b.centerOf(control)
+	b.must(Run(b.ctx, chromedp.MouseClickXY(at[0], at[1])))
+}
+
+// centerOf waits for the element that an expression returns, and scrolls to it.
+func (b *tab) centerOf(control string) []float64 {
+	b.Helper()
 	b.await(control)
 	at, err := Evaluate[[]float64](b.ctx,
 		`(e => { e.scrollIntoView({block: "nearest"}); const r = e.getClientRects()[0]; `+
 			`return [r.x + r.width/2, r.y + r.height/2] })(`+control+
 			`)`)
 	require.NoError(b, err)
-	b.must(Run(b.ctx, chromedp.MouseClickXY(at[0], at[1])))
+	return at
 }
 
 func (b *tab) press(keys string) {

@@ -39,6 +39,8 @@ document.addEventListener("click", (event) => {
   if (!event.target.closest(".menu")) find(".menu")?.removeAttribute("open");
   const control = event.target.closest("a, button");
   if (!control || event.ctrlKey || event.metaKey) return;
+  // The second half of a double click can land on a dialog or page that the first half has opened.
+  if (event.detail > 1 && control.matches("[data-dialog], .dialog .ends *")) return event.preventDefault();
   if (control.matches(".copy, [data-copy]")) copy(control);
   if (control.matches("dialog [data-close]")) {
     event.preventDefault();
@@ -49,6 +51,16 @@ document.addEventListener("click", (event) => {
     if (control.ariaDisabled !== "true") openDialog(control.href);
   }
 });
+
+// A form that changes something is sent once. The browser would show only the answer to the second
+// request, which finds the change already made.
+let sentForm;
+document.addEventListener("submit", (event) => {
+  if (event.target === sentForm) event.preventDefault();
+  if (event.target.method === "post") sentForm = event.target;
+});
+addEventListener("pageshow", () => { sentForm = undefined; });
+window.navigation?.addEventListener("navigateerror", () => { sentForm = undefined; }); // loading was stopped
 
 // After a link from another site the browser omits the cookie, although there can be a session.
 async function resumeSession() {
@@ -83,6 +95,7 @@ async function load(address, headers) {
 async function openDialog(address) {
   const form = await load(address).then((page) => page.querySelector(".dialog"), () => null);
   if (!form) return location.assign(address);
+  localizeTimes(form);
   find("dialog").replaceChildren(form);
   find("dialog").showModal();
 }

@@ -2,28 +2,6 @@
 "use strict";
 
 const title = document.title;
-const timeFormats = new Map();
-
-function formatTime(date, options) {
-  const key = JSON.stringify(options);
-  if (!timeFormats.has(key)) timeFormats.set(key, new Intl.DateTimeFormat(undefined, options));
-  return timeFormats.get(key).format(date);
-}
-
-function localizeTimes(part) {
-  const now = new Date();
-  for (const element of part.querySelectorAll("time")) {
-    const date = new Date(element.dateTime);
-    const exact = "seconds" in element.dataset;
-    const options = { hourCycle: "h23" };
-    if (date.toDateString() !== now.toDateString()) Object.assign(options, { day: "numeric", month: "short" });
-    if (date.getFullYear() !== now.getFullYear()) options.year = "numeric";
-    if (exact || !options.year) Object.assign(options, { hour: "2-digit", minute: "2-digit" });
-    if (exact) options.second = "2-digit";
-    element.textContent = formatTime(date, options);
-    element.title = formatTime(date, { dateStyle: "medium", timeStyle: "long" });
-  }
-}
 
 function isBeingRead(table) {
   const selection = getSelection();
@@ -94,5 +72,4 @@ document.addEventListener("rendered", () => {
   badge.replaceChildren(count || "", words);
 });
 
-localizeTimes(document);
 document.dispatchEvent(new Event("rendered"));

@@ -1,0 +1,138 @@
+// Package searchtext says what the text of a search matches, so that all searches of the API and
+// the web page understand the same forms:
+//
+//   - a text matches wherever it occurs;
+//   - a text in double quotes matches only a whole name, so "v-1" does not find v-15;
+//   - digits around an ellipsis match the key, hash or address that the page shortens to them.
+//
+// All texts are in lower case.
+package searchtext
+
+import (
+	"bytes"
+	"encoding/hex"
+	"iter"
+	"regexp"
+	"strings"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// ShownDigits is the number of digits that the web page shows at each end of a long value.
+const ShownDigits = 6
+
+// Search is a parsed search. The zero value matches every text and no key.
+type Search struct {
+	text   string
+	quoted bool
+	// start and end are the digits with which a value must begin and end.
+	start, end string
+	// shortened is set if the search has an ellipsis. bare is set if it has neither that nor 0x, so
+	// that its digits can come from either end of a value.
+	shortened, bare bool
+}
+
+var digitsPattern = regexp.MustCompile(`^(0x)?([0-9a-f]{0,96})(?:(…|\.\.\.)([0-9a-f]{0,96}))?$`)
+
+// Parse reads what a person has typed.
+func Parse(typed string) Search {
+	s := Search{text: strings.ToLower(strings.TrimSpace(typed))}
+	if len(s.text) > len(`""`) && strings.HasPrefix(s.text, `"`) && strings.HasSuffix(s.text, `"`) {
+		return Search{text: s.text[1 : len(s.text)-1], quoted: true}
+	}
+	if m := digitsPattern.FindStringSubmatch(s.text); m != nil && m[2]+m[4] != "" {
+		s.start = m[2]
+		s.end = m[4]
+		s.shortened = m[3] != ""
+		s.bare = m[1] == "" && !s.shortened
+	}
+	return s
+}
+
+// Text returns the search without its quotes.
+func (s Search) Text() string { return s.text }
+
+// Digits counts the digits by which the search selects keys.
+func (s Search) Digits() int { return len(s.start) + len(s.end) }
+
+// IsBare reports whether the search consists only of hex digits, which can also be a number or a
+// part of a name.
+func (s Search) IsBare() bool { return s.bare }
+
+// In reports whether the search matches a part of the text.
+func (s Search) In(text string) bool {
+	switch {
+	case s.quoted:
+		return hasName(text, s.text)
+	case s.shortened:
+		return s.inShortened(text)
+	default:
+		return strings.Contains(text, s.text)
+	}
+}
+
+func hasName(text, name string) bool {
+	for from := 0; ; from++ {
+		i := strings.Index(text[from:], name)
+		if i < 0 {
+			return false
+		}
+		from += i
+		// A dot belongs to a name, unless it ends a sentence.
+		before := strings.TrimSuffix(text[:from], ".")
+		after := strings.TrimPrefix(text[from+len(name):], ".")
+		if (before == "" || !isInName(before[len(before)-1])) && (after == "" || !isInName(after[0])) {
+			return true
+		}
+	}
+}
+
+func isInName(c byte) bool {
+	return c == '-' || c == '_' || 'a' <= c && c <= 'z' || '0' <= c && c <= '9'
+}
+
+func (s Search) inShortened(text string) bool {
+	for {
+		_, rest, found := strings.Cut(text, "0x")
+		if !found {
+			return false
+		}
+		text = strings.TrimLeft(rest, "0123456789abcdef")
+		if s.matchesDigits(rest[:len(rest)-len(text)]) {
+			return true
+		}
+	}
+}
+
+func (s Search) matchesDigits(digits string) bool {
+	if s.bare && strings.HasSuffix(digits, s.start) {
+		return true
+	}
+	return strings.HasPrefix(digits, s.start) && strings.HasSuffix(digits, s.end)
+}
+
+// MatchesKey reports whether the search has the first or last digits of a public key.
+func (s Search) MatchesKey(pubkey []byte) bool {
+	var digits [2 * fsm.PubkeyLength]byte
+	return s.Digits() > 0 && s.matchesDigits(string(hex.AppendEncode(digits[:0], pubkey)))
+}
+
+// Keys iterates over the keys that match. It reads all keys only if the search does not say how
+// they begin.
+func (s Search) Keys(view *fsm.View) iter.Seq[*fsmpb.Key] {
+	start := s.start
+	if s.bare {
+		start = ""
+	}
+	from, _ := hex.DecodeString(start + strings.Repeat("0", len(start)%2))
+	last, _ := hex.DecodeString(start + strings.Repeat("f", 2*fsm.PubkeyLength-len(start)))
+	return func(yield func(*fsmpb.Key) bool) {
+		for k := range view.Keys(from) {
+			isPast := s.Digits() == 0 || bytes.Compare(k.GetPubkey(), last) > 0
+			if isPast || (s.MatchesKey(k.GetPubkey()) && !yield(k)) {
+				return
+			}
+		}
+	}
+}
