@@ -90,7 +90,7 @@ func (v *viewRequest) csvKeys() iter.Seq2[*fsmpb.Key, string] {
 }
 
 // keysByPod iterates over the keys that the list by pod shows, and in a list of waiting pods also
-// over their reserved keys. A key that several of the pods share comes once, with the first of them.
+// over their reserved keys. A key that several pods share comes once, with the first of them.
 func (s *search) keysByPod(pods []listedPod) iter.Seq2[*fsmpb.Key, string] {
 	return func(yield func(*fsmpb.Key, string) bool) {
 		seen := make(map[string]bool)

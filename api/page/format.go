@@ -28,6 +28,7 @@ var templateFuncs = template.FuncMap{
 	"gwei":        func(wei string) string { return formatDecimal(wei, format.GweiDigits, false) },
 	"time":        func(t time.Time) template.HTML { return timeElement(t, "") },
 	"exact":       func(t time.Time) template.HTML { return timeElement(t, " data-seconds") },
+	"date":        writtenTime,
 	"seconds":     func(n int64) time.Duration { return time.Duration(n) * time.Second },
 	"age":         func(ms int64) time.Duration { return (time.Duration(ms) * time.Millisecond).Round(time.Second) },
 	"join":        strings.Join,
