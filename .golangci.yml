@@ -253,6 +253,7 @@ linters:
     sloglint:
       no-mixed-args: true
       static-msg: true
+      forbidden-keys: [time, level, msg] # every line has these
 
     staticcheck:
       # Comments on packages and exported names are revive's.

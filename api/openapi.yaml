@@ -297,7 +297,7 @@ paths:
         - name: consistency
           in: query
           schema: {type: string, enum: [linearizable, stale], default: stale}
-        - &pageQ {name: q, in: query, schema: {type: string}, description: "A part of a pod's or Kubernetes node's name, a pod UID, a validator index, or the beginning of a public key. `index:N` matches only that index."}
+        - &pageQ {name: q, in: query, schema: {type: string}, description: "A part of a pod's or Kubernetes node's name, a pod UID, a validator index, or the first or last digits of a public key. `index:N` matches only that index, and a name in double quotes only that name."}
         - &pageNs {name: ns, in: query, schema: {type: string}, description: "Namespace."}
         - *pool
         - &pageState {name: state, in: query, schema: {type: string}, description: "State. For the web page only."}
@@ -345,7 +345,13 @@ paths:
       tags: [allocations]
       summary: List keys and their pods as CSV
       description: "Stale. Roles: admin, operator, auditor, viewer."
-      parameters: [*pageQ, *pageNs, *pool, *pageState]
+      parameters:
+        - *pageQ
+        - *pageNs
+        - *pool
+        - *pageState
+        - {name: health, in: query, schema: {type: string}, description: "Health of the keys, or with `by=pod` of their pods."}
+        - {name: by, in: query, schema: {type: string}, description: "`pod` lists only the keys of the matching pods, and names such a pod in the column `pod`. The default is `key`."}
       responses:
         "200":
           description: A header and a line per key. `pods` has the pods that serve it, separated by spaces. `pod` is the first of them, or else the pod that had the key or waits for it.
