@@ -32,12 +32,7 @@ func (v *viewRequest) CSVLink() string {
 
 // downloadCSV sends all keys that match the search as CSV, without pagination.
 func (s *Service) downloadCSV(c *httpserver.Call) (httpserver.Answer, error) {
-	checked := searchParameters
-	if c.Query.Has("q") && c.Query.Has("ns") && c.Query.Has("state") {
-		// The link of version 0.7.0 has all three, even if they are empty.
-		checked = []string{"pool", "health", "by"}
-	}
-	if err := refuseEmptyFilters(c, checked); err != nil {
+	if err := refuseEmptyFilters(c, searchParameters); err != nil {
 		return httpserver.Answer{}, err
 	}
 	if by := c.Query.Get("by"); by != "" && by != "key" && by != "pod" {

@@ -215,11 +215,10 @@ func TestEmptyFiltersDoNotSelectAllKeys(t *testing.T) {
 	h := seeded(t)
 	h.assignKeys("web", "u", 1)
 	for _, query := range []string{
-		"?q=", "?ns=", ".csv?pool=", ".csv?q=+", ".csv?ns=", ".csv?state=", ".csv?q=&ns=&state=&pool=",
+		"?q=", "?ns=", ".csv?pool=", ".csv?q=+", ".csv?ns=", ".csv?state=", ".csv?q=&ns=&state=",
 	} {
 		assert.Equal(t, http.StatusBadRequest, h.get("/assignments"+query).Code, query)
 	}
-	assert.Equal(t, http.StatusOK, h.get("/assignments.csv?q=&ns=&state=").Code, "the link of 0.7.0")
 	page := h.get("/assignments?q=+&ns=default&pool=", func(r *http.Request) { r.Header.Set("Accept", "text/html") })
 	assert.Contains(t, page.Body.String(), `href="/assignments.csv?by=pod&amp;ns=default"`)
 }
