@@ -6592,6 +6592,7 @@ components:
         attested: {type: integer, description: Validators that attested.}
         expected: {type: integer, description: Validators that are known to have had to attest.}
         unknown: {type: integer, description: "Other validators in pods, apart from those that are known to have no duties."}
+        awaited: {type: integer, description: "Validators whose attestations are awaited after a start or a resume. Absent if they are no more than a healthy chain loses."}
         concern: {type: string, description: "A headline if the caller's pods or shared pools are failing, degraded or paused. A single lost attestation causes none."}
     EpochRow:
       type: object
@@ -6657,6 +6658,7 @@ components:
         outage: {type: string, description: "A headline that says why the cluster cannot work, and what has stopped. Absent while it works."}
         attention: {$ref: "#/components/schemas/Attention"}
         notes: {type: array, items: {type: string}, description: "Sentences on settings that can cost fees, and on what is not checked. They raise no alert."}
+        failingPods: {type: array, items: {$ref: "#/components/schemas/ObjectHealth"}, description: "The first 20 failing pods of shared pools that have no item of their own. They raise no alert."}
         grid: {$ref: "#/components/schemas/EpochGrid"}
         validators: {$ref: "#/components/schemas/ValidatorCounts"}
         keys: {$ref: "#/components/schemas/KeyFigures"}

@@ -416,6 +416,11 @@ var (
 		alert: "KeystewardNeedsAttention", runbook: "by-alert",
 		when: "for 30 seconds, the cluster has had a network and a seed, but no key and no execution client to search for its deposits",
 	})
+	SeedUsedElsewhere = declare(Kind{
+		code: "seed-used-elsewhere", severity: "critical", area: "deposits",
+		alert: "KeystewardSeedUsedElsewhere", runbook: "by-alert",
+		when: "a [third-party deposit](../validators/deposits.md#third-party-deposits) of the last 24 hours is signed with a key of the seed",
+	})
 	SettingRefused = declare(Kind{
 		code: "setting-refused", severity: "warning", area: "keys",
 		alert: "KeystewardNeedsAttention", runbook: "by-alert",

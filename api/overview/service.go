@@ -172,6 +172,7 @@ func (s *Service) Overview(c access.Caller) wire.Overview {
 	e := s.evaluator(&c, nil)
 	objects := e.Objects(Filter{})
 	o.Keys.BrokenPods = min(o.Keys.Pods, health.FailingPods(objects))
+	o.FailingPods = health.UnlistedFailingPods(objects)
 	o.Grid, o.Validators = e.Grid(objects, nil, overviewRows)
 	o.Validators.Concern = cmp.Or(e.ValidatorConcern(objects), o.Validators.Concern)
 	o.Notes = figures.Notes(f, last.items, &c, &o.Keys)

@@ -49,6 +49,7 @@ var attentionScenes = map[string]func(*testing.T){
 	"deposits-bls":             TestAttentionToBLSCredentials,
 	"deposits-no-seed":         TestClusterForValidatorsNeedsASeed,
 	"deposits-search":          TestSeedSearchReportsAMissingExecutionClient,
+	"deposits-seed-use":        TestSignedThirdPartyDepositIsAnItemForADayAndThenANote,
 	"deposits-stake-change":    TestIgnoredStakeChangeFailsAndRaisesAnItem,
 	"duties":                   TestOverviewShowsChainDutiesOrElseSignatures,
 	"duties-blocks":            TestBlocksRaiseItemsAboutPoolsSyncDutiesAndFees,

@@ -226,7 +226,7 @@ func TestHealthOfTwins(t *testing.T) {
 		w.changeLeader()
 		w.chain.change(func() { w.ofSigner.Coverage = nil })
 		w.advance(3 * time.Second)
-		w.requireHealth(firstPod, wire.HealthStateFailing)
+		w.requireHealth(firstPod, wire.HealthStateFailing, "pod-failed")
 		w.requireHealth(secondPod, wire.HealthStateWorking)
 	})
 	scenario("all pods fail", func(w *twinWorld, first, second *twin) {

@@ -3992,6 +3992,9 @@ type Overview struct {
 	// Duties Requests to the remote signer for blocks and attestations within 24 hours, summed over the members. Duties that no validator client requested are unknown. Absent for limited callers and without a remote signer.
 	Duties Duties `json:"duties,omitempty,omitzero"`
 
+	// FailingPods The first 20 failing pods of shared pools that have no item of their own. They raise no alert.
+	FailingPods []ObjectHealth `json:"failingPods,omitempty,omitzero"`
+
 	// Grid The duties of the latest 64 epochs, or of all since genesis. It has no rows if the caller sees no validators, or the chain's clock is unknown.
 	Grid EpochGrid  `json:"grid,omitempty,omitzero"`
 	Keys KeyFigures `json:"keys"`
@@ -5462,6 +5465,9 @@ type ValidatorCounts struct {
 	// Attested Validators that attested.
 	Attested int `json:"attested,omitempty,omitzero"`
 
+	// Awaited Validators whose attestations are awaited after a start or a resume. Absent if they are no more than a healthy chain loses.
+	Awaited int `json:"awaited,omitempty,omitzero"`
+
 	// Concern A headline if the caller's pods or shared pools are failing, degraded or paused. A single lost attestation causes none.
 	Concern string `json:"concern,omitempty,omitzero"`
 
@@ -5573,7 +5579,7 @@ type ReferenceName = ObjectName
 type AssignmentsTooParams struct {
 	Consistency AssignmentsTooParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
 
-	// Q A part of a pod's or Kubernetes node's name, a pod UID, a validator index, or the beginning of a public key. `index:N` matches only that index.
+	// Q A part of a pod's or Kubernetes node's name, a pod UID, a validator index, or the first or last digits of a public key. `index:N` matches only that index, and a name in double quotes only that name.
 	Q string `form:"q,omitempty" json:"q,omitempty,omitzero"`
 
 	// Ns Namespace.
@@ -5611,7 +5617,7 @@ type AssignmentsTooParamsConsistency string
 type AssignmentsParams struct {
 	Consistency AssignmentsParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
 
-	// Q A part of a pod's or Kubernetes node's name, a pod UID, a validator index, or the beginning of a public key. `index:N` matches only that index.
+	// Q A part of a pod's or Kubernetes node's name, a pod UID, a validator index, or the first or last digits of a public key. `index:N` matches only that index, and a name in double quotes only that name.
 	Q string `form:"q,omitempty" json:"q,omitempty,omitzero"`
 
 	// Ns Namespace.
@@ -5647,7 +5653,7 @@ type AssignmentsParamsConsistency string
 
 // AssignmentsCSVParams defines parameters for AssignmentsCSV.
 type AssignmentsCSVParams struct {
-	// Q A part of a pod's or Kubernetes node's name, a pod UID, a validator index, or the beginning of a public key. `index:N` matches only that index.
+	// Q A part of a pod's or Kubernetes node's name, a pod UID, a validator index, or the first or last digits of a public key. `index:N` matches only that index, and a name in double quotes only that name.
 	Q string `form:"q,omitempty" json:"q,omitempty,omitzero"`
 
 	// Ns Namespace.
@@ -5658,6 +5664,12 @@ type AssignmentsCSVParams struct {
 
 	// State State. For the web page only.
 	State string `form:"state,omitempty" json:"state,omitempty,omitzero"`
+
+	// Health Health of the keys, or with `by=pod` of their pods.
+	Health string `form:"health,omitempty" json:"health,omitempty,omitzero"`
+
+	// By `pod` lists only the keys of the matching pods, and names such a pod in the column `pod`. The default is `key`.
+	By string `form:"by,omitempty" json:"by,omitempty,omitzero"`
 }
 
 // GetProfileParamsProfile defines parameters for GetProfile.

@@ -20,8 +20,8 @@ type VerdictLevel int
 // These are the levels, from the best to the worst.
 const (
 	VerdictGood VerdictLevel = iota
-	// VerdictNotice is for a state that every restart of a node passes through. If that state
-	// lasts, an attention item makes it a warning.
+	// VerdictNotice is for a state that every start of a node or a validator passes through. If
+	// that state lasts, it becomes a warning.
 	VerdictNotice
 	VerdictWarning
 	VerdictCritical
@@ -57,10 +57,18 @@ func (o Overview) Verdict() Verdict {
 	case o.Cluster.Leader == "" || slices.ContainsFunc(o.Cluster.Members, isUnready):
 		v.Level = VerdictNotice
 		v.Concern = "Not all nodes are ready"
+	case o.Validators.Awaited > 0:
+		v.Level = VerdictNotice
+		v.Concern = "Waiting for attestations"
 	default:
 		v.Level = VerdictGood
 	}
 	return v
+}
+
+// FailingPodAdvice says what to do about one of [Overview.FailingPods].
+func (Overview) FailingPodAdvice() string {
+	return "Check its proxy and its validator client, and repair or replace it before you stop another pod of the pool."
 }
 
 // Concern returns the headline of [Overview.Verdict], or "" if everything is healthy.

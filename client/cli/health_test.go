@@ -160,6 +160,23 @@ func TestGetPodsHasARowForEachPodInATerminal(t *testing.T) {
 	sh.rejects(t, "get pod typo", ExitFailure, `pod "typo" not found`)
 }
 
+func TestPipedListByHealthHasPodsWithoutKeys(t *testing.T) {
+	t.Parallel()
+	cluster := clusterWithKeys(t)
+	sh := withHealth(cluster, podHealth("dead", wire.HealthStateFailing))
+	health := cluster.Intercept
+	cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Path == "/v1/health" {
+			return health(node, w, r)
+		}
+		dead := wire.Allocation{Namespace: "default", Pod: "dead", Shared: true, RemoteSigner: true}
+		clienttest.Answer(w, wire.Assignments{Assignments: []wire.Allocation{dead}})
+		return true
+	}
+	require.Regexp(t, `default\s+dead\s`, sh.prints(t, "get pods --health failing"))
+	require.NotContains(t, sh.prints(t, "get pods"), "dead", "scripts expect a key in each row")
+}
+
 func TestGetPodsFiltersByHealth(t *testing.T) {
 	t.Parallel()
 	cluster := clusterWithKeys(t)
@@ -191,6 +208,23 @@ func TestStatusBeginsTheGridWithWhatIsKnown(t *testing.T) {
 	printed := at(withOverviews(t, wire.Overview{Grid: grid})).prints(t, "status")
 	require.Regexp(t, `\nval-0 +#__>  33.3 %  2 keys  Failing\nval-1\* +\?{4} +2 keys  Paused\n`, printed)
 	require.Contains(t, printed, "\npool main has no data for any epoch: Working\nThis node has restarted")
+}
+
+func TestStatusExitsByItsVerdict(t *testing.T) {
+	t.Parallel()
+	o := wire.Overview{Cluster: wire.ClusterFigures{Leader: "n3"}, Validators: wire.ValidatorCounts{Awaited: 10}}
+	o.FailingPods = []wire.ObjectHealth{podHealth("dead", wire.HealthStateFailing)}
+	sh := at(withOverviews(t, o))
+	require.Regexp(t, `(?s)^Waiting for attestations.*Pod default/dead .*repair.*describe pod default/dead\n`,
+		sh.prints(t, "status"))
+	require.Empty(t, sh.prints(t, "status --quiet"))
+
+	o.Validators.Concern = "Not all validators work"
+	for _, flag := range []string{"--quiet", "--output=json", "--output=wide"} {
+		got := at(withOverviews(t, o)).run(t, "status", flag)
+		require.Equal(t, ExitFailure, got.code, flag)
+		require.Contains(t, got.out, o.Validators.Concern, flag)
+	}
 }
 
 func TestVerdictCountsValidatorsAndDatesNoFaultWrongly(t *testing.T) {

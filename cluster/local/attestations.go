@@ -49,7 +49,8 @@ func (l *launcher) allKeysHadADuty() bool {
 // countDuties counts the lines that [exampleValidator.attest] has written to a log.
 func countDuties(log []byte) int { return bytes.Count(log, []byte("\nslot ")) }
 
-// awaitNoMissedDuties waits until node i reports no missed duties of an example validator.
+// awaitNoMissedDuties waits until node i reports no missed duties of an example validator, neither
+// as an item nor in its verdict.
 func (l *launcher) awaitNoMissedDuties(ctx context.Context, i int) error {
 	c, err := l.config.newClient(l.config.tokens.Viewer, l.config.apiURL(i))
 	if err != nil {
@@ -62,6 +63,26 @@ func (l *launcher) awaitNoMissedDuties(ctx context.Context, i int) error {
 	}
 	return await.Poll(ctx, func() (bool, error) {
 		overview, err := c.Overview(ctx)
-		return err == nil && !slices.ContainsFunc(overview.Attention.Items, missesDuties), nil
+		isRecovering := slices.ContainsFunc(overview.Grid.Rows, l.isRecovering)
+		return err == nil && !isRecovering && !slices.ContainsFunc(overview.Attention.Items, missesDuties), nil
 	})
+}
+
+// isRecovering reports whether a row of the example validators has not finished an epoch with all
+// its attestations yet. The verdict counts that epoch, so `keysteward status` could still fail.
+func (l *launcher) isRecovering(row wire.EpochRow) bool {
+	o := row.Object
+	isExample := slices.ContainsFunc(l.validators, func(v *process) bool {
+		return o.Namespace == defaultNamespace && o.Name == v.name
+	})
+	isExamplePool := o.Kind == wire.ObjectKindPool && o.Name == examplePool && l.options.Shared > 0
+	if (!isExample && !isExamplePool) || o.Keys == 0 || o.Health.State == wire.HealthStatePaused {
+		return false
+	}
+	for _, cell := range slices.Backward(row.Cells) {
+		if cell.State != wire.EpochStateRunning {
+			return cell.State != wire.EpochStateDone
+		}
+	}
+	return false
 }

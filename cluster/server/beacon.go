@@ -220,6 +220,7 @@ func (o *options) addWatcher(c *components, chain *validators.Chain) error {
 	if err != nil {
 		return fmt.Errorf("--beacon-api: %w", err)
 	}
+	c.dutyWatcher.ExportFrom(c.node.View, c.overview.Reports.Chain)
 	c.beaconControllers = append(c.beaconControllers,
 		node.ControllerFunc("watcher", func(ctx context.Context, s *node.Session) error {
 			c.dutyWatcher.SendResultsTo(c.signer.Shares().RecordChain)

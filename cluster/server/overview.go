@@ -99,6 +99,7 @@ func (c *components) ownReport(version string) facts.Report {
 	if c.podTokens != nil {
 		r.TokenReviews = c.podTokens.Outage(c.signsWithToken)
 	}
+	r.SeedUse = c.deposits.SeedUse()
 	c.reportBeacon(&r)
 	for _, refused := range c.refusedExits.Recent(c.node.View(), time.Now()) {
 		r.RefusedExits = append(r.RefusedExits, facts.RefusedExit(refused))

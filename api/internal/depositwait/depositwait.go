@@ -53,7 +53,6 @@ func Waiters(view *fsm.View) []Waiter {
 var stopsOnlyUnsigned = map[waiting.Code]bool{
 	waiting.InsufficientFunds: true, waiting.DailyLimit: true, waiting.DepositsOff: true,
 	waiting.AboveDailyLimit: true, waiting.OwnerNotAllowed: true, waiting.BLSCredentials: true,
-	waiting.PaidByOthers: true,
 }
 
 // Concerns reports whether the caller has the whole pool, or the pods that wait.
@@ -108,5 +107,4 @@ var summaries = map[waiting.Code]string{
 	waiting.AboveDailyLimit:    "one deposit of a pool exceeds the cluster's daily limit; other pools continue",
 	waiting.OwnerNotAllowed:    "the withdrawal address of a pool is disputed or not allowed; other pools continue",
 	waiting.BLSCredentials:     "deposits with BLS withdrawal credentials are held; other deposits continue",
-	waiting.PaidByOthers:       "another party has deposited for a key; other deposits continue",
 }

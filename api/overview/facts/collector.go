@@ -85,12 +85,15 @@ type Collector struct {
 	recipients watcher.RecipientChanges
 }
 
-// Hints say what the checks made of earlier facts. They only decide how soon a scan is repeated.
+// Hints say what the checks made of earlier facts. They decide how soon a scan is repeated,
+// and what this node reports to other members.
 type Hints struct {
 	// ScanItems counts the items that came from the last [Scan].
 	ScanItems int
 	// IsRecovering is set while pods may still be recovering from an outage.
 	IsRecovering bool
+	// Sightings becomes [Report.Sightings]. It must not be changed afterward.
+	Sightings map[string]Sighting
 }
 
 // NewCollector returns a collector that has collected nothing yet.
@@ -101,6 +104,9 @@ func NewCollector(sources *Sources, settings Settings) *Collector {
 // Collect returns the present facts.
 func (c *Collector) Collect(now time.Time, hints Hints) *Facts {
 	s := c.sources
+	if s.Reports != nil {
+		s.Reports.sightings.Store(&hints.Sightings)
+	}
 	progress := c.last.updated(s.IsCurrent, now) // It must be asked before the state is read.
 	view := s.Node.View()
 	f := &Facts{
@@ -132,6 +138,7 @@ func (c *Collector) addMembers(f *Facts) {
 	f.Cluster = clusterFigures(f.View, f.Status, f.Reports)
 	f.Cluster.Leaders = c.history.namedLeaders(f.View)
 	f.Refusals = MergeRefusals(f)
+	f.lastCoverage = c.last.lastCoverage.updated(f)
 	if len(f.Cluster.Members) == 0 && f.Status.LeaderID == "" && !f.Status.Removed {
 		f.Readiness = c.sources.Node.Checks()
 	}

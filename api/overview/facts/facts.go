@@ -49,6 +49,8 @@ type Facts struct {
 	Cluster wire.ClusterFigures
 	// Reports has the last report of each member, by its ID.
 	Reports map[string]MemberReport
+	// lastCoverage bridges a change of leader.
+	lastCoverage lastCoverage
 	// Refusals has the signing requests that reachable members have refused, most frequent first.
 	Refusals []wire.SigningRefusals
 

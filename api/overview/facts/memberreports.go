@@ -3,11 +3,13 @@ package facts
 import (
 	"iter"
 	"slices"
+	"time"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
+	"github.com/keysteward/keysteward/node/ethereum/deposits"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 )
@@ -46,8 +48,52 @@ func (f *Facts) ClientNotes() (notes []signer.ClientNote) {
 	return notes
 }
 
-// Coverage returns the leader's report of how well pods serve the keys of each shared pool.
-func (f *Facts) Coverage() []shares.Coverage { return f.Reports[f.Cluster.Leader].Coverage }
+// SeedUse returns the latest sign of another holder of the seed that any member has reported, or
+// nil. Former leaders count too, even if they are unreachable, because a new leader needs time to
+// find it again.
+func (f *Facts) SeedUse() (latest *deposits.SeedUse) {
+	for _, m := range f.Cluster.Members {
+		if use := f.Reports[m.ID].SeedUse; use != nil && (latest == nil || use.At.After(latest.At)) {
+			latest = use
+		}
+	}
+	return latest
+}
+
+// IsSeedUseRecent reports whether [Facts.SeedUse] is from the last day.
+func (f *Facts) IsSeedUseRecent() bool {
+	use := f.SeedUse()
+	return use != nil && f.At.Sub(use.At) <= pastEventRetention
+}
+
+// Coverage returns the leader's report of how well pods serve the keys of each shared pool. During
+// a change of leader, it returns that of the former leader.
+func (f *Facts) Coverage() []shares.Coverage {
+	if reported := f.Reports[f.Cluster.Leader].Coverage; reported != nil {
+		return reported
+	}
+	return f.lastCoverage.pools
+}
+
+// coverageRetention is longer than an election, and a new leader's wait for the reports of all
+// pods. It is limited because a node that is cut off would never learn of a repair.
+const coverageRetention = 2 * time.Minute
+
+// lastCoverage is the last coverage that a leader has reported.
+type lastCoverage struct {
+	pools []shares.Coverage
+	at    time.Time
+}
+
+func (l lastCoverage) updated(f *Facts) lastCoverage {
+	if reported := f.Reports[f.Cluster.Leader].Coverage; reported != nil {
+		return lastCoverage{pools: reported, at: f.At}
+	}
+	l.pools = slices.DeleteFunc(slices.Clone(l.pools), func(c shares.Coverage) bool {
+		return f.At.Sub(l.at) > coverageRetention || f.View.Pool(c.Pool).GetSettings().GetCopies() == 0
+	})
+	return l
+}
 
 // ResultsOf returns the results that the leader has collected for a pod of a shared pool. It
 // returns nil if there are none, or if the pod is paused, because a pause has its own item.

@@ -9,6 +9,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
+	"github.com/keysteward/keysteward/node/ethereum/deposits"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
@@ -69,6 +70,11 @@ type Report struct {
 	// Chain summarizes the duties on the chain. It dates from the last time that this member was
 	// the leader.
 	Chain *watcher.Summary `json:"chain,omitempty"`
+	// SeedUse dates from the last time that this member was the leader.
+	SeedUse *deposits.SeedUse `json:"seedUse,omitempty"`
+	// Sightings says since when this member has known some of its problems, so that one that has
+	// just started can continue from there. [Reports] fills it in.
+	Sightings map[string]Sighting `json:"sightings,omitempty"`
 	// Confirmation describes how the member checks attestations against beacon nodes before
 	// signing. It is zero if that check is off.
 	Confirmation confirm.Report `json:"confirmation,omitzero"`
@@ -80,6 +86,13 @@ type Report struct {
 	Uses access.Uses `json:"uses,omitzero"`
 	// SignIn says why people cannot sign in at this member. [Reports] fills it in.
 	SignIn signinhealth.Report `json:"signIn,omitzero"`
+}
+
+// Sighting is when a node first noticed a problem.
+type Sighting struct {
+	At time.Time `json:"at"`
+	// WasStarting means that the problem may have begun before that node did.
+	WasStarting bool `json:"wasStarting,omitempty"`
 }
 
 // BeaconProblem says why a beacon node cannot be used.

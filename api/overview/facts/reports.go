@@ -41,6 +41,7 @@ type Reports struct {
 	members     http.RoundTripper
 	last        atomic.Pointer[map[string]MemberReport]
 	chain       atomic.Pointer[ChainEpochs]
+	sightings   atomic.Pointer[map[string]Sighting]
 	oneWay      oneWayLinks
 	// onCollected is called each time that all members have been asked for their reports.
 	onCollected func()
@@ -75,6 +76,9 @@ func (r *Reports) ownReport() Report {
 	report.Uses = r.uses()
 	if r.signIn != nil {
 		report.SignIn = r.signIn.Report()
+	}
+	if sightings := r.sightings.Load(); sightings != nil {
+		report.Sightings = *sightings
 	}
 	report.CannotDial = r.oneWay.members()
 	now := time.Now().UTC()

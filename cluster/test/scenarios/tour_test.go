@@ -88,7 +88,7 @@ func TestManualForGettingStartedWorks(t *testing.T) {
 		[]printedCommand{{text: reloadWebPage}, {text: restartKilledNode}},
 		httpAPI,
 		[]printedCommand{{text: finishTour}, {text: firstTerminal}},
-		withoutVerdict(tour),
+		tour,
 		[]printedCommand{{text: useMovedCloud, output: []string{"yes"}}, {text: deleteMovedCloud}},
 		cleanUp,
 		[]printedCommand{{
@@ -98,17 +98,6 @@ func TestManualForGettingStartedWorks(t *testing.T) {
 	)
 
 	requirePrinted(t, linkedClone(t, root), commands)
-}
-
-// withoutVerdict no longer expects "Healthy". Validators miss the slots in which their cluster was
-// stopped, and the verdict says so for an epoch. An item would still fail the command.
-func withoutVerdict(commands []printedCommand) []printedCommand {
-	isVerdict := func(line string) bool { return strings.HasPrefix(line, "Healthy") }
-	commands = slices.Clone(commands)
-	for i, command := range commands {
-		commands[i].output = slices.DeleteFunc(slices.Clone(command.output), isVerdict)
-	}
-	return commands
 }
 
 // printedCommand is a command of a page, with the lines that it must print in this order. In these,

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/cenkalti/backoff/v7"
@@ -59,6 +60,7 @@ type Controller struct {
 	startRanges []indexRange
 	head        headWatch
 	thirdParty  thirdPartySearch
+	seedUse     atomic.Pointer[SeedUse]
 	genesis     genesisSearch
 	// caughtUp is set if the last iteration ran all its steps, with a complete index and a chain
 	// that advances.

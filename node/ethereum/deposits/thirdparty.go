@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
+	"time"
 
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/ethereum/go-ethereum/core/types"
@@ -16,7 +18,6 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/depositindex"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
-	"github.com/keysteward/keysteward/node/format"
 )
 
 const (
@@ -41,7 +42,24 @@ type thirdPartyDeposit struct {
 	// needs no such signature.
 	signedWithKey bool
 	final         bool
+	// at is when the deposit was made. It is set only if signedWithKey is.
+	at time.Time
 }
+
+// SeedUse describes the third-party deposits that are signed with the secret of one of the
+// cluster's keys. Members of different versions exchange it.
+type SeedUse struct {
+	// Keys counts the keys with such a deposit.
+	Keys int `json:"keys"`
+	// Key, Place and At describe the latest deposit. At is zero if its block has been pruned.
+	Key   string    `json:"key"`
+	Place string    `json:"place"`
+	At    time.Time `json:"at,omitzero"`
+}
+
+// SeedUse returns what this node found when it last led, or nil if it found nothing. Callers must
+// not change it.
+func (c *Controller) SeedUse() *SeedUse { return c.seedUse.Load() }
 
 // thirdPartySearch is the search for third-party deposits. Each leader looks up all keys once,
 // and then only the keys with new events.
@@ -208,20 +226,52 @@ func (it *depositIteration) checkSignatures(ctx context.Context, unchecked []*th
 			continue // A reorg may have replaced the deposit's block.
 		}
 		f.signedWithKey = slices.ContainsFunc(logs[i], it.signedDeposit(f))
-		// Retire the key if the third party front-ran the cluster's own deposit, although that
-		// deposit is already final. Earlier Keysteward versions marked a front-run deposit as final
-		// without retiring its key.
-		d := it.session.View().Deposit(f.key[:])
-		if f.signedWithKey && d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_FINAL {
-			if err := it.retireFrontRun(ctx, d); err != nil {
-				return err
-			}
+		if !f.signedWithKey {
+			it.log.Info("third-party top-up for a cluster key", "pubkey", f.key, "transaction", f.TxHash,
+				"block", f.BlockNumber)
+		} else if err := it.noteSigned(ctx, f); err != nil {
+			return err
 		}
 		f.checked = true
-		it.log.Error("third-party deposit for a cluster key", "pubkey", f.key, "transaction", f.TxHash,
-			"block", f.BlockNumber, "signed_with_the_secret", f.signedWithKey, "meaning", f.explanation())
 	}
 	return nil
+}
+
+// noteSigned dates and logs a third-party deposit that was signed with the validator's secret key.
+func (it *depositIteration) noteSigned(ctx context.Context, f *thirdPartyDeposit) (err error) {
+	// Retire the key if the third party front-ran the cluster's own deposit, although that deposit
+	// is already final. Earlier Keysteward versions marked a front-run deposit as final without
+	// retiring its key.
+	if d := it.session.View().Deposit(f.key[:]); d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_FINAL {
+		if err := it.retireFrontRun(ctx, d); err != nil {
+			return err
+		}
+	}
+	f.at, err = it.timeOf(ctx, f.BlockNumber)
+	if err != nil {
+		return err
+	}
+	it.log.Error("third-party deposit for a cluster key", "pubkey", f.key, "transaction", f.TxHash,
+		"block", f.BlockNumber, "signed_with_the_secret", true, "meaning", seedUseExplanation)
+	return nil
+}
+
+// timeOf returns when a block was made, so that a new leader does not take an old deposit for a new
+// one. A block that is not final counts as new, and one that is pruned has the zero time.
+func (it *depositIteration) timeOf(ctx context.Context, number uint64) (time.Time, error) {
+	now := it.cfg.Now().UTC()
+	if !it.chain.IsFinal(number) {
+		return now, nil
+	}
+	var block *chain.Block
+	if err := it.client.AllButPruned(ctx, chain.GetBlock(number, &block)); err != nil {
+		return time.Time{}, fmt.Errorf("block %d: %w", number, err)
+	}
+	if block == nil {
+		return time.Time{}, nil
+	}
+	// The timestamps of a custom network can be in the future.
+	return time.Unix(min(int64(block.Time), now.Unix()), 0).UTC(), nil //nolint:gosec // seconds fit
 }
 
 // signedDeposit returns a predicate for logs. A log matches if it has the transaction and public
@@ -236,23 +286,7 @@ func (it *depositIteration) signedDeposit(f *thirdPartyDeposit) func(*types.Log)
 	}
 }
 
-func (f *thirdPartyDeposit) code() waiting.Code {
-	if f.signedWithKey {
-		return waiting.SeedUsedElsewhere
-	}
-	return waiting.PaidByOthers
-}
-
-// explanation explains to an operator what the third-party deposit means and what to do.
-func (f *thirdPartyDeposit) explanation() string {
-	if f.signedWithKey {
-		return "it is signed with the validator's secret key, so either the same seed is in use elsewhere, or " +
-			"another party repeated a deposit of this cluster. Stop the other cluster, or its validators " +
-			"will be slashed (keysteward deposits verify lists all deposits)"
-	}
-	return "it is a top-up, which anyone can make: if you do not know who made it, make sure " +
-		"that the same seed is not in use elsewhere (keysteward deposits verify lists all deposits)"
-}
+const seedUseExplanation = "it is signed with the validator's secret key, so either the same seed is in use elsewhere, or another party repeated a deposit of this cluster. Stop the other cluster, or its validators will be slashed (keysteward deposits verify lists all deposits)"
 
 // checkSeedUse holds back new deposits while another party appears to be depositing with the same
 // seed. The evidence is a third-party deposit that was signed with the secret of one of the
@@ -264,7 +298,7 @@ func (it *depositIteration) checkSeedUse() *waiting.Reason {
 			return waiting.For(waiting.SeedUsedElsewhere,
 				"third-party deposit for key %s of this cluster in transaction %s of block %d: "+
 					"%s; new deposits continue when that block is final",
-				f.key, f.TxHash, f.BlockNumber, f.explanation())
+				f.key, f.TxHash, f.BlockNumber, seedUseExplanation)
 		}
 	}
 	return nil
@@ -286,35 +320,25 @@ func (it *depositIteration) thirdPartyDeposits() []*thirdPartyDeposit {
 	return list
 }
 
-// reportThirdParty shows the third-party deposits to operators, in the metrics and as reasons in
-// the deposit status. Any other reason takes precedence, because deposits for unaffected keys
-// continue. Third-party deposits for retired keys appear only in the metrics.
+// reportThirdParty shows the third-party deposits in the metrics, and the signed ones in
+// [Controller.SeedUse]. They are no reason in the deposit status, because deposits continue.
 func (it *depositIteration) reportThirdParty() {
-	view := it.session.View()
-	all := map[waiting.Code]map[validator.PublicKey]bool{
-		waiting.PaidByOthers: {}, waiting.SeedUsedElsewhere: {},
-	}
-	unretired := map[waiting.Code]map[validator.PublicKey]bool{
-		waiting.PaidByOthers: {}, waiting.SeedUsedElsewhere: {},
-	}
-	first := map[waiting.Code]*thirdPartyDeposit{}
-	for _, f := range it.thirdPartyDeposits() {
-		all[f.code()][f.key] = true
-		if view.Key(f.key[:]).GetState() == fsmpb.KeyState_KEY_STATE_RETIRED {
+	signed := make(map[validator.PublicKey]bool)
+	toppedUp := make(map[validator.PublicKey]bool)
+	var use *SeedUse
+	checked := it.thirdPartyDeposits()
+	for _, f := range checked {
+		if !f.signedWithKey {
+			toppedUp[f.key] = true
 			continue
 		}
-		unretired[f.code()][f.key] = true
-		if first[f.code()] == nil {
-			first[f.code()] = f
-		}
+		signed[f.key] = true
+		use = &SeedUse{Keys: len(signed), Key: f.key.String(), Place: f.Where(), At: f.at}
 	}
-	for _, code := range []waiting.Code{waiting.SeedUsedElsewhere, waiting.PaidByOthers} {
-		if f := first[code]; f != nil {
-			it.addReason(waiting.For(code,
-				"third-party deposits for %s of this cluster, the first "+
-					"for %s in transaction %s of block %d: %s; deposits for other keys continue",
-				format.Plural(len(unretired[code]), "key"), f.key, f.TxHash, f.BlockNumber, f.explanation()))
-		}
+	// A search that is still running does not replace what an earlier one has found.
+	isComplete := it.thirdParty.scannedAll && len(checked) == len(it.thirdParty.found)
+	if last := it.seedUse.Load(); isComplete || last == nil || (use != nil && use.At.After(last.At)) {
+		it.seedUse.Store(use)
 	}
-	it.metrics.setThirdParty(len(all[waiting.SeedUsedElsewhere]), len(all[waiting.PaidByOthers]))
+	it.metrics.setThirdParty(len(signed), len(toppedUp))
 }

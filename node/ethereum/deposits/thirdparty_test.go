@@ -2,7 +2,9 @@ package deposits
 
 import (
 	"bytes"
+	"cmp"
 	"testing"
+	"time"
 
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/prometheus/client_golang/prometheus/testutil"
@@ -47,6 +49,7 @@ func requireFound(t *testing.T, d *Controller, signed, topUps int) {
 	t.Helper()
 	require.InDelta(t, signed, testutil.ToFloat64(d.metrics.thirdParty.WithLabelValues("valid")), 0)
 	require.InDelta(t, topUps, testutil.ToFloat64(d.metrics.thirdParty.WithLabelValues("other")), 0)
+	require.Equal(t, signed, cmp.Or(d.SeedUse(), &SeedUse{}).Keys)
 }
 
 // This leader and the next one report third-party deposits for keys that have a deposit. Other
@@ -55,17 +58,16 @@ func TestThirdPartyDepositsAreReported(t *testing.T) {
 	t.Parallel()
 	tests := map[string]struct {
 		pay            func(*scene)
-		code           waiting.Code
 		signed, topUps int
 	}{
 		"nobody":          {pay: func(*scene) {}},
-		"topped up":       {func(s *scene) { s.toppedUp(0) }, waiting.PaidByOthers, 0, 1},
-		"with the secret": {func(s *scene) { s.deposited(0) }, waiting.SeedUsedElsewhere, 1, 0},
-		"one key twice":   {func(s *scene) { s.deposited(0, 0) }, waiting.SeedUsedElsewhere, 1, 0},
+		"topped up":       {func(s *scene) { s.toppedUp(0) }, 0, 1},
+		"with the secret": {func(s *scene) { s.deposited(0) }, 1, 0},
+		"one key twice":   {func(s *scene) { s.deposited(0, 0) }, 1, 0},
 		"both": {
-			func(s *scene) { s.toppedUp(0); s.deposited(1) }, waiting.SeedUsedElsewhere, 1, 1,
+			func(s *scene) { s.toppedUp(0); s.deposited(1) }, 1, 1,
 		},
-		"a key that is not ours yet": {func(s *scene) { s.toppedUp(1000) }, "", 0, 0},
+		"a key that is not ours yet": {func(s *scene) { s.toppedUp(1000) }, 0, 0},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -80,11 +82,7 @@ func TestThirdPartyDepositsAreReported(t *testing.T) {
 			for _, pod := range []string{"b", "c"} {
 				s.Ask(pod, 1)
 				s.confirm(d, leader)
-				require.Equal(t, string(test.code), s.Status(), s.Detail())
-				if test.code != "" {
-					require.Contains(t, s.Detail(), "deposits for other keys continue")
-					require.Contains(t, s.Detail(), "keysteward deposits verify")
-				}
+				require.Empty(t, s.Status(), s.Detail())
 				requireFound(t, d, test.signed, test.topUps)
 				// A new leader repeats the search.
 				d = s.controller()
@@ -128,13 +126,12 @@ func TestDepositsWaitWhileTheSeedIsInUse(t *testing.T) {
 			}
 			s.confirm(d, leader)
 			s.requireCounts(2)
+			require.Empty(t, s.Status())
 			if vanishes {
-				require.Empty(t, s.Status())
 				requireFound(t, d, 0, 0)
 				return
 			}
-			require.Equal(t, string(waiting.SeedUsedElsewhere), s.Status())
-			require.Contains(t, s.Detail(), "in transaction 0x")
+			require.Contains(t, d.SeedUse().Place, "transaction 0x")
 		})
 	}
 }
@@ -157,17 +154,15 @@ func TestSameSeedInTwoClusters(t *testing.T) {
 	}
 	for range 3 {
 		c.Backend.Commit()
-		for i, s := range scenes {
+		for i := range scenes {
 			require.NoError(t, controllers[i].iterate(t.Context(), leaders[i]))
-			require.Equal(t, string(waiting.SeedUsedElsewhere), s.Status(), s.Detail())
-			require.Contains(t, s.Detail(), "Stop the other cluster")
 			requireFound(t, controllers[i], 1, 0)
 		}
 	}
 }
 
 // Deposits for imported keys and the existing deposits of adopted keys are ignored. Those for
-// retired keys appear only in the metrics.
+// retired keys are no reason to wait, but still count.
 func TestThirdPartyDepositsThatAreNotReported(t *testing.T) {
 	t.Parallel()
 	t.Run("imported", func(t *testing.T) {
@@ -199,7 +194,7 @@ func TestThirdPartyDepositsThatAreNotReported(t *testing.T) {
 		requireFound(t, d, 0, 0)
 		s.toppedUp(0)
 		s.runUntilStable(d, leader)
-		require.Equal(t, string(waiting.PaidByOthers), s.Status(), "another payment")
+		require.Empty(t, s.Status())
 		requireFound(t, d, 0, 1)
 	})
 	t.Run("retired", func(t *testing.T) {
@@ -211,7 +206,6 @@ func TestThirdPartyDepositsThatAreNotReported(t *testing.T) {
 		s.runUntilStable(d, leader)
 		s.deposited(0)
 		s.runUntilStable(d, leader)
-		require.Equal(t, string(waiting.SeedUsedElsewhere), s.Status())
 		key := s.pubkey(0)
 		s.Propose(fsmpb.NewCommand(&fsmpb.RetireKeys{
 			Pubkeys: [][]byte{key[:]}, Reason: fsm.RetiredOperator, Detail: "paid twice", Force: true,
@@ -270,5 +264,24 @@ func TestThirdPartyDepositInAReorgedBlock(t *testing.T) {
 	f.final = true
 	require.NoError(t, p.checkSignatures(t.Context(), []*thirdPartyDeposit{f}))
 	require.True(t, f.checked)
-	require.Equal(t, waiting.PaidByOthers, f.code())
+	require.False(t, f.signedWithKey)
+}
+
+// A new leader dates a final deposit by its block, so that an old one raises no new alert.
+func TestSeedUseKeepsItsTime(t *testing.T) {
+	t.Parallel()
+	s := newScene(t, chaintest.NewChain(t), 1)
+	s.Ask("a", 1)
+	s.runUntilStable(s.controller(), s.Begin())
+	s.deposited(0)
+	made := time.Unix(int64(s.Head().Time), 0) //nolint:gosec // seconds fit
+	d := s.controller()
+	d.cfg.Now = func() time.Time { return made.Add(48 * time.Hour) }
+	s.runUntilStable(d, s.Begin())
+	require.Equal(t, s.pubkey(0).String(), d.SeedUse().Key)
+	require.WithinDuration(t, made, d.SeedUse().At, 0)
+
+	d.thirdParty = thirdPartySearch{}
+	(&depositIteration{Controller: d}).reportThirdParty()
+	require.NotNil(t, d.SeedUse(), "the next session has not searched yet")
 }

@@ -76,8 +76,6 @@ const (
 	// ForeignDeposit means that a planned deposit is not made because a third party deposited for
 	// the key.
 	ForeignDeposit Code = "foreign-deposit"
-	// PaidByOthers means that there are third-party deposits. Deposits for other keys continue.
-	PaidByOthers Code = "paid-by-others"
 	// SeedUsedElsewhere means that a third-party deposit was signed with the secret key of one of
 	// the cluster's validators. New deposits wait until that deposit is final.
 	SeedUsedElsewhere Code = "seed-used-elsewhere"

@@ -8,7 +8,10 @@ import (
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/scope"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
 var SignatureRefused = &Kind{
@@ -41,7 +44,7 @@ func conflictItems(f *facts.Facts) (items []Item) {
 	}
 	for _, pod := range slices.Sorted(maps.Keys(pods)) {
 		if c := pods[pod]; c.Slashable || c.Last.Sub(c.First) >= conflictGrace {
-			items = append(items, conflictItem(c))
+			items = append(items, conflictItem(f.View, c))
 		}
 	}
 	return items
@@ -65,7 +68,7 @@ func mergeConflicts(a, b facts.Conflict) facts.Conflict {
 	return a
 }
 
-func conflictItem(c facts.Conflict) Item {
+func conflictItem(view *fsm.View, c facts.Conflict) Item {
 	it := podItem(SignatureRefused, &fsmpb.Pod{Namespace: c.Namespace, Name: c.Pod}, c.First)
 	if c.Pod == "" { // The pod has no allocation and gave only its UID.
 		it.Scope = scope.PodWithUID(c.Namespace, c.UID)
@@ -74,10 +77,27 @@ func conflictItem(c facts.Conflict) Item {
 	it.Text = "Its requests with key " + c.Key + " were refused. Nothing was signed twice."
 	it.Title = it.Object + " uses a key that it does not hold"
 	it.Action = "Stop the pod, or give it keys of its own."
+	if asksForRetiredKey(view, c) {
+		it.Action = "The key is retired: remove it from the pod's validator client. Keep the pod running for its other keys."
+	}
 	if c.Slashable {
 		it.Title = it.Object + " asked for a slashable signature"
 		it.Action = "Check that only one validator client has the pod's credentials, and check that client's clock " +
 			"and beacon node."
 	}
 	return it
+}
+
+// asksForRetiredKey reports whether a pod that still uses the remote signer asks for a retired key
+// of its pool.
+func asksForRetiredKey(view *fsm.View, c facts.Conflict) bool {
+	pubkey, err := validator.ParsePublicKey(c.Key)
+	if err != nil {
+		return false
+	}
+	pod := &fsmpb.Pod{Namespace: c.Namespace, Name: c.Pod, Uid: c.UID}
+	pool, serves := shares.PoolOfPod(view, pod)
+	isRemote := view.PoolPod(pod) != nil || view.Allocation(c.Namespace, c.Pod).GetRemote()
+	k := view.Key(pubkey[:])
+	return serves && isRemote && k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED && view.PoolOf(k) == pool
 }

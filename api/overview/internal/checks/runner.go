@@ -1,7 +1,6 @@
 package checks
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -11,20 +10,20 @@ import (
 // Runner runs the checks, and remembers how long each problem has lasted. The zero value is ready.
 // It is not safe for concurrent use.
 type Runner struct {
-	firstSeen map[itemID]sighting
-	outage    lastOutage
+	firstSeen map[itemID]facts.Sighting
+	// relayed has those of firstSeen whose kinds are in relayedKinds.
+	relayed map[string]facts.Sighting
+	outage  lastOutage
 	// scanItems came from scan. scanCost counts them, including those that were ruled out.
 	scan      *facts.Scan
 	scanItems []Item
 	scanCost  int
 }
 
-// sighting is when this node first noticed a problem.
-type sighting struct {
-	at time.Time
-	// wasStarting means that the problem may have begun before this node did.
-	wasStarting bool
-}
+// relayedKinds has the kinds whose start members tell each other, because every member finds the
+// same items in the leader's report, and that report has no start. A member that restarts would
+// otherwise begin their grace periods again.
+var relayedKinds = []*Kind{KeysUnserved, KeysLackCopies, PodFailed, PodSkipsDuties}
 
 // Run returns the items of all checks.
 func (r *Runner) Run(f *facts.Facts) *List { return r.run(f, table) }
@@ -47,7 +46,7 @@ func (r *Runner) run(f *facts.Facts, checks []*Check) *List {
 
 // Hints returns what the collector of the next facts needs to know about the items.
 func (r *Runner) Hints(now time.Time, epoch time.Duration) facts.Hints {
-	return facts.Hints{ScanItems: r.scanCost, IsRecovering: r.outage.isRecent(now, epoch)}
+	return facts.Hints{ScanItems: r.scanCost, IsRecovering: r.outage.isRecent(now, epoch), Sightings: r.relayed}
 }
 
 func find(f *facts.Facts, checks []*Check, withScan bool) (items []Item) {
@@ -60,22 +59,42 @@ func find(f *facts.Facts, checks []*Check, withScan bool) (items []Item) {
 }
 
 // pastGrace returns the items that have lasted at least their grace period. An item without a start
-// time gets the time at which this node first noticed it.
+// time gets the time at which it was first noticed.
 func (r *Runner) pastGrace(f *facts.Facts, items []Item) []Item {
 	due := items[:0]
-	seen := make(map[itemID]sighting, len(items))
+	seen := make(map[itemID]facts.Sighting, len(items))
+	r.relayed = make(map[string]facts.Sighting)
 	for _, it := range items {
-		first := sighting{at: it.Since}
+		first := facts.Sighting{At: it.Since}
 		if it.Since.IsZero() {
-			first = cmp.Or(r.firstSeen[it.id()], sighting{f.At.Add(-it.Age), f.IsStarting})
+			first = r.firstSighting(f, &it)
 		}
 		seen[it.id()] = first
-		it.Since = first.at
-		it.IsStartUnknown = it.IsStartUnknown || first.wasStarting
+		it.Since = first.At
+		it.IsStartUnknown = it.IsStartUnknown || first.WasStarting
 		if it.Grace == 0 || f.At.Sub(it.Since) >= it.Grace {
 			due = append(due, it)
 		}
 	}
 	r.firstSeen = seen
 	return due
+}
+
+// firstSighting returns when this node, or for a relayed kind any member, first noticed a problem.
+func (r *Runner) firstSighting(f *facts.Facts, it *Item) facts.Sighting {
+	first, isKnown := r.firstSeen[it.id()]
+	if !isKnown {
+		first = facts.Sighting{At: f.At.Add(-it.Age), WasStarting: f.IsStarting}
+	}
+	if !slices.Contains(relayedKinds, it.Kind) {
+		return first
+	}
+	name := it.Kind.Code + " " + it.Title
+	for _, report := range f.Reachable() {
+		if other, has := report.Sightings[name]; has && !isKnown && other.At.Before(first.At) {
+			first = other
+		}
+	}
+	r.relayed[name] = first
+	return first
 }

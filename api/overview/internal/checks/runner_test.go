@@ -36,6 +36,21 @@ func TestGracePeriodBeginsAgainAfterAProblemHasEnded(t *testing.T) {
 	require.NotNil(t, runAt(4*time.Minute, problem))
 }
 
+func TestRestartedMemberLearnsSinceWhenKeysAreUnserved(t *testing.T) {
+	t.Parallel()
+	c := factstest.New()
+	dead := []*Check{finding(Item{Kind: KeysUnserved, Title: "main", Grace: time.Minute})}
+	var old, restarted Runner
+	before := c.Facts()
+	before.At = before.At.Add(-time.Hour)
+	require.Nil(t, old.run(before, dead).First(KeysUnserved))
+
+	f := c.Facts(facts.Report{Sightings: old.Hints(before.At, before.Epoch).Sightings})
+	require.Equal(t, before.At, restarted.run(f, dead).First(KeysUnserved).Since)
+	restarted.run(f, nil)
+	require.Empty(t, restarted.Hints(f.At, f.Epoch).Sightings, "an ended problem is not passed on")
+}
+
 func TestCheckWithScanRunsOncePerScan(t *testing.T) {
 	t.Parallel()
 	runs := 0

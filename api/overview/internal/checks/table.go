@@ -27,6 +27,7 @@ var table = []*Check{
 	// Deposits and exits.
 	&pendingDeposits,
 	&seedSearch,
+	&seedUse,
 	&blsCredentials,
 	&ignoredStakeChanges,
 	&lateExits,

@@ -21,6 +21,9 @@ func Notes(f *facts.Facts, items *checks.List, c *access.Caller, keys *wire.KeyF
 	if !c.Limited() {
 		notes = append(notes, auditNotes(f)...)
 	}
+	if !c.Limited() && f.SeedUse() != nil && !f.IsSeedUseRecent() {
+		notes = append(notes, checks.SeedUseText(f))
+	}
 	return notes
 }
 

@@ -49,16 +49,32 @@ func (b *Builder) countValidators(objects []Object, rows []wire.EpochRow) (n wir
 		n.Attested += min(cell.Attested, cell.Expected)
 		n.Unknown += max(0, o.OnDuty-cell.Expected)
 		isExcused := cell.State == wire.EpochStatePaused || o.Health.State == wire.HealthStateWaiting || o.OnDuty == 0
+		n.Awaited += b.awaitedOf(o, cell)
 		if !isExcused && cell.Attested < cell.Expected {
 			lost += cell.Expected - cell.Attested
 			hasSilentRow = hasSilentRow || (cell.Attested == 0 && cell.Source == wire.EpochSourceSigned)
 		}
+	}
+	if all := n.Expected + n.Unknown; wire.IsNormalLoss(all-n.Awaited, all) {
+		n.Awaited = 0
 	}
 	rest := n.Expected - lost
 	if IsBeyondChance(rest, n.Expected) || (hasSilentRow && !wire.IsNormalLoss(rest, n.Expected)) {
 		n.Concern = NotAllValidatorsWork
 	}
 	return n
+}
+
+// awaitedOf counts the validators of a row that have not attested in its newest finished cell
+// because they have just been started or resumed. Keys whose attestations cannot be seen are not
+// awaited, and neither are those that may not be active yet.
+func (b *Builder) awaitedOf(o Object, cell wire.EpochCell) int {
+	wasPaused := cell.State == wire.EpochStatePaused && o.Health.State != wire.HealthStatePaused
+	isKnownActive := b.ReadsChain() || cell.Expected > 0 || !o.LastSigned.IsZero()
+	if wasPaused || (o.Health.State == wire.HealthStateWaiting && isKnownActive) {
+		return max(0, o.OnDuty-cell.Attested)
+	}
+	return 0
 }
 
 // newestUnlisted returns the results of the newest epoch, if that is not before the given one. It

@@ -1,8 +1,12 @@
 package health
 
 import (
+	"slices"
+
+	"github.com/keysteward/keysteward/api/overview/internal/checks"
 	"github.com/keysteward/keysteward/api/overview/internal/grid"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // FailingPods counts the pods that fail.
@@ -13,6 +17,24 @@ func FailingPods(objects []grid.Object) (n int) {
 		}
 	}
 	return n
+}
+
+// UnlistedFailingPods returns the first failing pods of shared pools that have no item of their
+// own. Neither the verdict nor the grid shows them, because other pods make up for them.
+func UnlistedFailingPods(objects []grid.Object) (pods []wire.ObjectHealth) {
+	for _, o := range objects {
+		if o.Kind != wire.ObjectKindPod || !o.Shared || o.Health.State != wire.HealthStateFailing {
+			continue
+		}
+		// A critical item about its pool or the cluster explains the pod too.
+		explains := func(it wire.AttentionItem) bool {
+			return it.Severity == wire.SeverityCritical || it.Object == format.PodName(o.Namespace, o.Name)
+		}
+		if len(pods) < checks.MaxPerCode && !slices.ContainsFunc(o.Health.Items, explains) {
+			pods = append(pods, o.ObjectHealth)
+		}
+	}
+	return pods
 }
 
 // ValidatorConcern returns a headline if one of the caller's objects does not work. A shared pool

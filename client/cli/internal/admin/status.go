@@ -38,9 +38,9 @@ func StatusCommand(a *kit.App) *cobra.Command {
 latest epochs, members, keys, deposits, money, signatures and logical clouds. Unused
 features are omitted. The command also works without a leader.
 
-Exit codes: 0 healthy; 1 something needs attention, or the request was rejected;
-2 invalid flag; 4 no server could answer. With --watch, the last state counts.
-With --quiet, a healthy cluster prints nothing.`
+Exit codes: 0 healthy, or a notice, as during a restart; 1 the first line is a warning or
+worse, or the request was rejected; 2 invalid flag; 4 no server could answer. With --watch,
+the last state counts. With --quiet, nothing is printed if the exit code is 0.`
 	cmd.Example = "  keysteward status --watch\n  keysteward status --context prod --output json"
 	return cmd
 }
@@ -60,16 +60,18 @@ func (f *statusFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c
 	kit.WatchFor(w, o.Cluster.Leader, o.Keys, o.Deposits.Counts, o.Clouds, o.Money.BalanceWei, o.Duties.Missed,
 		o.Deposits.Queue.Keys, o.Chain.Fork.Name, o.Chain.ScheduledForks, o.Notes, o.Outage, o.Unused,
 		o.Verdict(),
+		kit.Each(o.FailingPods, func(p wire.ObjectHealth) string { return p.Namespace + "/" + p.Name }),
 		kit.Each(o.Grid.Rows, func(r wire.EpochRow) string { return r.Object.Name + string(r.Object.Health.State) }),
 		kit.Each(o.Cluster.Members, func(m wire.MemberFigures) string { return m.ID + string(m.State) }),
 		kit.Each(o.Attention.Items, func(i wire.AttentionItem) string { return i.Code + i.Object }))
+	isBad := o.Verdict().Level >= wire.VerdictWarning
 	switch {
 	case f.Form != kit.OutputTable:
 		err = f.Print(w, o, nil)
-	case !f.Quiet || o.Attention.Total > 0:
+	case !f.Quiet || isBad:
 		_, err = io.WriteString(w, f.view(cmd, a, o).draw())
 	}
-	if err == nil && o.Attention.Total > 0 {
+	if err == nil && isBad {
 		return kit.ErrAttention
 	}
 	return err

@@ -11,6 +11,7 @@ import (
 	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/shell"
 )
 
@@ -49,6 +50,7 @@ type statusView struct {
 func (v *statusView) draw() string {
 	v.headline()
 	v.attention()
+	v.failingPods()
 	v.epochs()
 	v.notes()
 	v.text.WriteString("\n")
@@ -166,6 +168,20 @@ func (v *statusView) attention() {
 		fmt.Fprintf(&v.text, "\n%d more items of these kinds.\n", omitted)
 	case omitted > 0:
 		fmt.Fprintf(&v.text, "\n%d more items of these kinds: see --output wide.\n", omitted)
+	}
+}
+
+func (v *statusView) failingPods() {
+	for i, p := range v.FailingPods {
+		v.text.WriteString("\n")
+		if i == itemsPerCode && !v.wide {
+			v.command("More pods are failing: ", "keysteward get pods --health failing")
+			return
+		}
+		name := format.PodName(p.Namespace, p.Name)
+		v.paragraph("Note: ", styleNone,
+			fmt.Sprintf("Pod %s of pool %s is failing. %s %s", name, p.Pool, p.Health.Reason, v.FailingPodAdvice()))
+		v.command("      ", "keysteward describe pod "+shell.Word(name))
 	}
 }
 

@@ -69,7 +69,7 @@ func (l *podListing) assignments(ctx context.Context, cmd *cobra.Command, c *cli
 		return err
 	}
 	return l.Print(cmd.OutOrStdout(), list, func(g *kit.Grid) {
-		assignmentsTable(g, list)
+		assignmentsTable(g, list, l.health != "")
 		if len(args) > 0 {
 			podNotes(g, list.Assignments)
 		}
@@ -90,8 +90,9 @@ func assignmentState(a wire.Allocation) string {
 }
 
 // assignmentsTable prints one row for each key and pod. The column SIGNER appears only if a pod
-// uses the remote signer.
-func assignmentsTable(g *kit.Grid, list wire.Assignments) {
+// uses the remote signer. withKeyless adds a row for each pod without keys, such as a dead pod of a
+// shared pool.
+func assignmentsTable(g *kit.Grid, list wire.Assignments, withKeyless bool) {
 	g.HeaderWithPool("NAMESPACE", "POD", "UID", "STATE", "FENCE", "PUBLIC KEY", "SIGNER")
 	g.OmitIfAll("SIGNER", "keystore")
 	g.NameCells = 2
@@ -101,10 +102,16 @@ func assignmentsTable(g *kit.Grid, list wire.Assignments) {
 		if a.RemoteSigner {
 			signer = "remote"
 		}
-		for _, key := range a.Keys {
+		row := func(key string) {
 			g.Row(a.Namespace, a.Pod, a.PodUID, assignmentState(a), kit.BlankIfZero(a.Fence), key,
 				signer, kit.PoolName(a.Pool))
+		}
+		for _, key := range a.Keys {
+			row(key)
 			keys[key] = true
+		}
+		if withKeyless && len(a.Keys) == 0 {
+			row("")
 		}
 	}
 	g.Note("%s of %s, at index %d, %d ms old",

@@ -245,7 +245,7 @@ func describePod(
 		pauseRows(g, pauses, own.Assignments)
 		g.Note("")
 		if len(own.Assignments) > 0 {
-			assignmentsTable(g, own)
+			assignmentsTable(g, own, false)
 			podNotes(g, own.Assignments)
 		} else {
 			g.Note("%s has no keys", name)

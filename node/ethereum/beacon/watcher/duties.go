@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -315,13 +316,13 @@ func (t *epochTally) publish() {
 	keys := t.keys
 	w.keys.Store(&keys)
 	pools, pods := t.groups()
-	fresh := t.epoch > w.countedEpoch
-	w.metrics.count(t.epoch, pods, fresh)
+	defer w.metrics.epoch.WithLabelValues().Set(float64(t.epoch))
 	// Keep the summary if an earlier leader has counted this epoch. That leader had more data, such
 	// as the preceding epoch.
-	if !fresh {
+	if t.epoch <= w.countedEpoch {
 		return
 	}
+	w.metrics.count(pods, time.Now())
 	w.countedEpoch = t.epoch
 	w.update(func(s *Summary) {
 		s.Epoch = t.epoch

@@ -155,6 +155,17 @@ type PoolHour struct {
 	Missed int64 `json:"m,omitempty"`
 }
 
+func poolHourOf(n Counts) PoolHour {
+	return PoolHour{
+		Done:   n.Attested + n.Proposed - n.LostPayloads,
+		Missed: n.MissedAttestations + n.MissedProposals + n.LostPayloads,
+	}
+}
+
+func (p PoolHour) plus(q PoolHour) PoolHour {
+	return PoolHour{Done: p.Done + q.Done, Missed: p.Missed + q.Missed}
+}
+
 func (h *Hour) add(pools []Group) {
 	// Copy the map before changing it, because summaries that are already published share it.
 	byPool := make(map[string]PoolHour, len(h.Pools))
@@ -162,9 +173,7 @@ func (h *Hour) add(pools []Group) {
 	for _, p := range pools {
 		h.Counts = h.Plus(p.Counts)
 		if sum, known := byPool[p.Pool]; known || len(byPool) < maxPoolsPerHour {
-			sum.Done += p.Attested + p.Proposed - p.LostPayloads
-			sum.Missed += p.MissedAttestations + p.MissedProposals + p.LostPayloads
-			byPool[p.Pool] = sum
+			byPool[p.Pool] = sum.plus(poolHourOf(p.Counts))
 		}
 	}
 	h.Pools = byPool

@@ -173,7 +173,7 @@ func (w *Watcher) end() {
 	w.keys.Store(nil)
 	w.queuePositions.Store(nil)
 	w.sinceRestore.Store(nil)
-	w.metrics.reset()
+	w.metrics.epoch.Reset()
 	w.nodes.Config.HTTP.CloseIdleConnections()
 }
 
