@@ -14,6 +14,7 @@ metadata:
   {{- end }}
 data:
   keysteward.json: |
-    {{- $.Files.Get "dashboards/keysteward.json" | nindent 4 }}
+    {{- $label := ($.Values.metrics.alerts).clusterLabel | default "cluster" }}
+    {{- $.Files.Get "dashboards/keysteward.json" | replace "{cluster=" (printf "{%s=" $label) | replace ", cluster)" (printf ", %s)" $label) | nindent 4 }}
 {{- end }}
 {{- end }}
