@@ -71,8 +71,7 @@ func dutyItems(f *facts.Facts) (items []Item) {
 		case g.Failing == 0 && g.FailingSync > 0:
 			items = append(items, syncItem(f, g))
 		case g.Failing == 0, why == wire.MissReasonPaused:
-			// Report nothing if no key is failing, or if signing is paused. The second check is
-			// needed because Keysteward version 0.3.0 counts paused keys as failing.
+			// A pause has an item of its own.
 		case g.Pod == "" && why != wire.MissReasonUnassigned: // The keys belong to a shared pool.
 			items = append(items, withMissingOf(poolMissedDutiesItem(g.Pool, missedText(f, g, why)), g))
 		case g.Pod == "":

@@ -69,8 +69,8 @@ type Finality struct {
 	At        time.Time `json:"at"`
 	Present   uint64    `json:"present"`
 	Finalized uint64    `json:"finalized"`
-	// Justified is the justified epoch, and Head is the epoch of the beacon node's head. Both are 0
-	// before version 0.9.0. If the beacon node in use lags in justifying, they are those of
+	// Justified is the justified epoch, and Head is the epoch of the beacon node's head. If the
+	// beacon node in use lags in justifying, they are those of
 	// [beaconapi.Nodes.PrevailingProgress]. Finalized remains its own, because that is how an
 	// operator learns of it.
 	Justified uint64 `json:"justified,omitempty"`

@@ -75,8 +75,7 @@ type Group struct {
 	// FailingSync counts the keys that missed most of their sync messages, apart from pauses,
 	// restores and outages.
 	FailingSync int64 `json:"failingSync,omitempty"`
-	// FailingSyncKey is one of these keys. It is empty in the sum of a pool, and before version
-	// 0.8.0.
+	// FailingSyncKey is one of these keys. It is empty in the sum of a pool.
 	FailingSyncKey string `json:"failingSyncKey,omitempty"`
 	// Why is the most frequent reason for missed attestations.
 	Why string `json:"why,omitempty"`
@@ -139,12 +138,10 @@ type Hour struct {
 	Counts
 
 	Start time.Time `json:"start"`
-	// Epochs counts the epochs that were read, and First is the start of the first one. Version
-	// 0.3.0 sets neither.
+	// Epochs counts the epochs that were read, and First is the start of the first one.
 	Epochs int       `json:"epochs,omitempty"`
 	First  time.Time `json:"first,omitzero"`
-	// Pools has the counts of the first maxPoolsPerHour pools that had duties in the hour. Version
-	// 0.3.0 does not set it.
+	// Pools has the counts of the first maxPoolsPerHour pools that had duties in the hour.
 	Pools map[string]PoolHour `json:"pools,omitempty"`
 }
 
