@@ -351,7 +351,7 @@ paths:
         - *pool
         - *pageState
         - {name: health, in: query, schema: {type: string}, description: "Health of the keys, or with `by=pod` of their pods."}
-        - {name: by, in: query, schema: {type: string}, description: "`pod` lists only the keys of the matching pods, and names such a pod in the column `pod`. The default is `key`."}
+        - {name: by, in: query, schema: {type: string}, description: "`pod` lists only the keys of the matching pods, and names such a pod in the column `pod`. The default is `key`. With either value, a decimal `q` can also be the digits of a key, as on the page."}
       responses:
         "200":
           description: A header and a line per key. `pods` has the pods that serve it, separated by spaces. `pod` is the first of them, or else the pod that had the key or waits for it.

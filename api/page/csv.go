@@ -7,7 +7,6 @@ import (
 	"iter"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -62,7 +61,7 @@ func (s *Service) downloadCSV(c *httpserver.Call) (httpserver.Answer, error) {
 
 // csvKeys iterates over the keys of the file, each with the name for its column pod.
 func (v *viewRequest) csvKeys() iter.Seq2[*fsmpb.Key, string] {
-	s := v.search()
+	s := v.newSearch(v.call, v.Param("by") != "") // The page's link always has this parameter.
 	visible := s.visiblePods()
 	if v.Param("by") == "pod" {
 		if pods, _, byPod := v.podsToList(s, visible); byPod {
@@ -84,8 +83,9 @@ func (v *viewRequest) csvKeys() iter.Seq2[*fsmpb.Key, string] {
 	}
 }
 
-// keysByPod iterates over the keys that the list by pod shows, and in a list of waiting pods also
-// over their reserved keys. A key that several pods share comes once, with the first of them.
+// keysByPod iterates over the keys that the list by pod shows. Of waiting pods it takes only the
+// reserved keys, because the others are in use. A key that several pods share comes once, with the
+// first of them.
 func (s *search) keysByPod(pods []listedPod) iter.Seq2[*fsmpb.Key, string] {
 	return func(yield func(*fsmpb.Key, string) bool) {
 		seen := make(map[string]bool)
@@ -93,7 +93,7 @@ func (s *search) keysByPod(pods []listedPod) iter.Seq2[*fsmpb.Key, string] {
 			all := s.matchesPod(p)
 			pubkeys := p.holding.Keys
 			if s.stateFilter == "waiting" {
-				pubkeys = slices.Concat(pubkeys, p.request.GetReserved())
+				pubkeys = p.request.GetReserved()
 			}
 			for _, pubkey := range pubkeys {
 				k := s.state.Key(pubkey)

@@ -122,7 +122,7 @@ func (s *Service) serveAssignments(c *httpserver.Call) (httpserver.Answer, error
 	if err := refuseEmptyFilters(c, []string{"q", "ns"}); err != nil {
 		return httpserver.Answer{}, err
 	}
-	return validators.SearchAssignments(c, s.newSearch(c).holdings)
+	return validators.SearchAssignments(c, s.newSearch(c, false).holdings)
 }
 
 func (s *Service) namedView(c *httpserver.Call) (httpserver.Answer, error) {

@@ -99,7 +99,7 @@ func (v *viewRequest) poolPod(p listedPod) wire.PoolPod {
 // stands for a pod that does not attest because it is paused.
 func (v *viewRequest) SharedState(pool string, p wire.PoolPod) string {
 	targets := fsm.TargetsOfPod(&fsmpb.Pod{Namespace: p.Namespace, Name: p.Pod}, pool)
-	if p.State == "failed" && v.state.FirstPause(targets) != nil {
+	if p.State == "failed" && v.SignedIn() && v.state.FirstPause(targets) != nil {
 		return wire.HealthStatePaused.Label()
 	}
 	return capitalize(p.State)

@@ -46,7 +46,9 @@ func refuseEmptyFilters(c *httpserver.Call, names []string) error {
 	return nil
 }
 
-func (s *Service) newSearch(c *httpserver.Call) *search {
+// newSearch reads the parameters. onPage is false if a script may act on the result: its number is
+// a validator index, and must not find another key by its digits.
+func (s *Service) newSearch(c *httpserver.Call, onPage bool) *search {
 	wanted := &search{
 		state:       c.View,
 		call:        c,
@@ -55,7 +57,7 @@ func (s *Service) newSearch(c *httpserver.Call) *search {
 		namespace:   c.Query.Get("ns"),
 		stateFilter: c.Query.Get("state"),
 	}
-	wanted.named = wanted.matchingKeys()
+	wanted.named = wanted.matchingKeys(onPage)
 	wanted.isNamed = make(map[string]bool, len(wanted.named))
 	for _, k := range wanted.named {
 		wanted.isNamed[string(k.GetPubkey())] = true
@@ -66,7 +68,7 @@ func (s *Service) newSearch(c *httpserver.Call) *search {
 	return wanted
 }
 
-func (v *viewRequest) search() *search { return v.newSearch(v.call) }
+func (v *viewRequest) search() *search { return v.newSearch(v.call, true) }
 
 // listedPod is a pod that has keys, a pending request, or both.
 type listedPod struct {
@@ -147,7 +149,7 @@ func (s *search) matchesPod(p listedPod) bool {
 
 // matchingKeys returns the keys whose validator index or public key matches the search. A number
 // that is the index of a key finds only that key, although it can also be digits of another.
-func (s *search) matchingKeys() (named []*fsmpb.Key) {
+func (s *search) matchingKeys(onPage bool) (named []*fsmpb.Key) {
 	index, err := strconv.ParseUint(strings.TrimPrefix(s.text.Text(), "index:"), 10, 63)
 	if err == nil && s.call.Caller.Role != "" { // Anonymous callers learn nothing about validators.
 		for k := range s.state.Keys(nil) {
@@ -156,8 +158,7 @@ func (s *search) matchingKeys() (named []*fsmpb.Key) {
 			}
 		}
 	}
-	// Fewer digits than the page shows are more likely a part of a name.
-	if named != nil || (s.text.IsBare() && s.text.Digits() < searchtext.ShownDigits) {
+	if named != nil || (err == nil && !onPage) || s.text.HasFewDigits() {
 		return named
 	}
 	return slices.Collect(s.text.Keys(s.state))

@@ -5668,7 +5668,7 @@ type AssignmentsCSVParams struct {
 	// Health Health of the keys, or with `by=pod` of their pods.
 	Health string `form:"health,omitempty" json:"health,omitempty,omitzero"`
 
-	// By `pod` lists only the keys of the matching pods, and names such a pod in the column `pod`. The default is `key`.
+	// By `pod` lists only the keys of the matching pods, and names such a pod in the column `pod`. The default is `key`. With either value, a decimal `q` can also be the digits of a key, as on the page.
 	By string `form:"by,omitempty" json:"by,omitempty,omitzero"`
 }
 

@@ -56,9 +56,9 @@ func (s Search) Text() string { return s.text }
 // Digits counts the digits by which the search selects keys.
 func (s Search) Digits() int { return len(s.start) + len(s.end) }
 
-// IsBare reports whether the search consists only of hex digits, which can also be a number or a
-// part of a name.
-func (s Search) IsBare() bool { return s.bare }
+// HasFewDigits reports whether the search has fewer digits than the page shows, so that it is more
+// likely a part of a name, or a mistake. After a plain 0x, any number of digits is enough.
+func (s Search) HasFewDigits() bool { return (s.bare || s.shortened) && s.Digits() < ShownDigits }
 
 // In reports whether the search matches a part of the text.
 func (s Search) In(text string) bool {

@@ -72,7 +72,7 @@ func kubernetesClusterItems(f *facts.Facts) (items []Item) {
 				Object: name,
 				Title:  "Credential of " + name + " expires",
 				Since:  expires.Add(-credentialNotice),
-				Text: "After " + expires.Format("2 January 15:04 MST") +
+				Text: "After " + expires.Format(ForkTimeLayout) +
 					", its clouds are no longer updated, and their certificates are not renewed.",
 				Action:  "Replace its kubeconfig.",
 				Command: "keysteward clouds clusters update " + shell.Join(provider, cluster) + " --kubeconfig FILE",
