@@ -74,10 +74,17 @@ func TestAlertsNameTheirSubjects(t *testing.T) {
 		renamed.withSubject("a", "votes-wrong", fmt.Sprintf(`pool="alder",pod_name="p%d"`, i),
 			strings.Repeat("_ ", 4*i)+"1x3 stale")
 	}
+	inTurn := emptyAlertCase("members fail in turn").withNodeOfThree("a", 1).withNodeOfThree("b", 1).
+		withSubject("a", "member-unreachable", `member="b"`, strings.Repeat("1x7 stale _x7 ", 4)).
+		withSubject("a", "member-unreachable", `member="c"`, "_x8 "+strings.Repeat("1x7 stale _x7 ", 4))
 	requireAlertCases(t, []*alertCase{
+		inTurn.pages("15m").pages("21m", "ToleratesNoFailure"),
+		emptyAlertCase("a critical item can mute the dead follower").withNodeOfThree("a", 1).withNodeOfThree("b", 1).
+			withItem("a", "key-front-run", "critical", throughout).
+			pages("6m", unreachable, `NeedsAttention code="key-front-run"`, "ToleratesNoFailure"),
 		emptyAlertCase("a follower is dead").withNodeOfThree("a", 1).withNodeOfThree("b", 1).
 			withNames("a", "0x240").withSubject("a", "member-unreachable", `member="c"`, throughout).
-			pages("4m30s").pages("5m", unreachable+`member="c"`).pages("12m", unreachable+`member="c"`),
+			pages("4m30s").pages("5m", unreachable+`member="c"`).pages("25m", unreachable+`member="c"`),
 		emptyAlertCase("a follower of 0.11.0 is dead").withNodeOfThree("a", 1).withNodeOfThree("b", 1).
 			pages("12m", unreachable),
 		newAlertCase("no member is down, but none may fail").with("keysteward_failure_tolerance", "a", "", "0x240").
@@ -150,7 +157,7 @@ func TestEachClusterIsJudgedAlone(t *testing.T) {
 		node(node(emptyAlertCase("the other release fails"), ownRelease, "0x240"), otherRelease, throughout).
 			pages("2m"),
 		node(node(emptyAlertCase("the targets vanish"), east, "0x4 stale"), west, "0x240").
-			pages("4m", "ScrapeFails"+ofEast),
+			pages("4m", "ScrapeFails"+ofEast).pages("75m", "ScrapeFails"+ofEast),
 		node(emptyAlertCase("never scraped"), west, "0x240").with("up", "a", east, "0x240").
 			pages("2m", "ScrapeFails"+ofEast),
 		newAlertCase("proxies").

@@ -11,7 +11,7 @@ groups:
             or certificate may have expired, or a restore has suspended the token.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#nothing-can-be-scraped
           summary: Prometheus cannot scrape any node of a Keysteward cluster
-        expr: group by (cluster, namespace, job) (last_over_time(keysteward_leader{job!=""}[1h])
+        expr: group by (cluster, namespace, job) (last_over_time(keysteward_leader{job!=""}[1d])
           or ALERTS{alertname="KeystewardScrapeFails"} and on (cluster, namespace, job)
           up{job!=""}) unless on (cluster, namespace, job) keysteward_leader{job!=""} or
           on () absent(keysteward_leader{job!=""})
@@ -76,8 +76,11 @@ groups:
           summary: The loss of one more node stops Keysteward
         expr: max by (cluster, namespace, job) (keysteward_failure_tolerance{job!=""} ==
           0 and on (cluster, namespace, job, instance) keysteward_leader{job!=""} == 1 unless
-          on (cluster, namespace, job, instance) keysteward_attention{job!="",code="member-unreachable"}
-          == 1)
+          on (cluster, namespace, job, instance) (keysteward_attention{job!="",code="member-unreachable"}
+          == 1 unless on (cluster, namespace, job) ALERTS{alertname="KeystewardNeedsAttention",severity="critical"}
+          unless on (cluster, namespace, job, instance) (max_over_time(keysteward_failure_tolerance{job!=""}[15m])
+          == 0 and keysteward_failure_tolerance{job!=""} offset 15m unless on (cluster,
+          namespace, job) ALERTS{alertname="KeystewardNeedsAttention",code="member-unreachable"})))
         for: 5m
         keep_firing_for: 2m
         labels:

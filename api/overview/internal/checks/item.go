@@ -55,6 +55,8 @@ type Item struct {
 	standIns []*Item
 	// explanation is what causes have put before the action.
 	explanation string
+	// formerPool is the pool that the item's pod was last seen in.
+	formerPool string
 }
 
 // itemID identifies a problem over time.

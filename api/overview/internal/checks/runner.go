@@ -13,7 +13,9 @@ type Runner struct {
 	firstSeen map[itemID]facts.Sighting
 	// relayed has those of firstSeen whose kinds are in relayedKinds.
 	relayed map[string]facts.Sighting
-	outage  lastOutage
+	// podPools has the pools of the pods that the last run's items were about.
+	podPools map[itemID]string
+	outage   lastOutage
 	// scanItems came from scan. scanCost counts them, including those that were ruled out.
 	scan      *facts.Scan
 	scanItems []Item
@@ -37,6 +39,7 @@ func (r *Runner) run(f *facts.Facts, checks []*Check) *List {
 		r.scanItems = withoutImpossible(f, found)
 	}
 	due := r.pastGrace(f, withoutImpossible(f, find(f, checks, false)))
+	r.rememberPools(f, due)
 	list := &List{items: due, scanItems: r.scanItems}
 	r.outage.record(list.Outage(), f.At)
 	applyCauses(&causeFacts{Facts: f, list: list, lastOutage: r.outage}, causes)
@@ -78,6 +81,20 @@ func (r *Runner) pastGrace(f *facts.Facts, items []Item) []Item {
 	}
 	r.firstSeen = seen
 	return due
+}
+
+// rememberPools keeps an item's subject when its pod is stopped, which would otherwise raise a new
+// alert outside the silence for its pool.
+func (r *Runner) rememberPools(f *facts.Facts, items []Item) {
+	pools := make(map[itemID]string)
+	for i := range items {
+		it := &items[i]
+		if _, _, isPod := it.Scope.Pod(); isPod {
+			it.formerPool = r.podPools[it.id()]
+			pools[it.id()] = poolOfPod(f, it)
+		}
+	}
+	r.podPools = pools
 }
 
 // firstSighting returns when this node, or for a relayed kind any member, first noticed a problem.

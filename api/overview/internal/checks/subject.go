@@ -51,10 +51,7 @@ func subjectOf(f *facts.Facts, it *Item) Subject {
 		s.Pool = f.View.PoolOf(k)
 	}
 	if namespace, pod, isPod := it.Scope.Pod(); isPod {
-		// A pod in several pools gets none, or a silence for one of them would cover the others.
-		if pools := slices.Compact(f.View.PoolsOfPod(namespace, pod)); len(pools) == 1 {
-			s.Pool = cmp.Or(s.Pool, pools[0])
-		}
+		s.Pool = cmp.Or(s.Pool, poolOfPod(f, it))
 		// The names can come from a refused request, and a label that is not UTF-8 fails the scrape.
 		s.Namespace = strings.ToValidUTF8(namespace, "?")
 		s.Pod = strings.ToValidUTF8(cmp.Or(pod, it.Scope.Name()), "?")
@@ -65,4 +62,17 @@ func subjectOf(f *facts.Facts, it *Item) Subject {
 		}
 	}
 	return s
+}
+
+// poolOfPod returns the pool of the pod that an item is about. A pod in several pools gets none, or
+// a silence for one of them would cover the others.
+func poolOfPod(f *facts.Facts, it *Item) string {
+	namespace, pod, _ := it.Scope.Pod()
+	switch pools := slices.Compact(f.View.PoolsOfPod(namespace, pod)); len(pools) {
+	case 0:
+		return it.formerPool
+	case 1:
+		return pools[0]
+	}
+	return ""
 }

@@ -7,8 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/facts/factstest"
 	"github.com/keysteward/keysteward/api/overview/internal/scope"
+	"github.com/keysteward/keysteward/fsm/fsmtest"
 )
 
 func TestItemsCountForTheirSubjects(t *testing.T) {
@@ -39,6 +41,22 @@ func TestItemsCountForTheirSubjects(t *testing.T) {
 		{Kind: SigningFailed, Namespace: "ns", Pod: "u?"}:                    1,
 		{Kind: SigningPaused, Pool: "default"}:                               2,
 	}, list.CountsBySubject(f))
+}
+
+func TestStoppedPodStaysTheSameSubject(t *testing.T) {
+	t.Parallel()
+	var r Runner
+	subjects := func(f *facts.Facts) map[Subject]int {
+		return r.run(f, []*Check{finding(about(SigningFailed, "ns/files"))}).CountsBySubject(f)
+	}
+	running := factstest.New().Facts()
+	stopped := *running
+	stopped.View = fsmtest.New("c").View()
+	require.Empty(t, stopped.View.PoolsOfPod("ns", "files"))
+	for _, f := range []*facts.Facts{running, &stopped, &stopped} {
+		require.Equal(t, map[Subject]int{{Kind: SigningFailed, Pool: "default", Namespace: "ns", Pod: "files"}: 1},
+			subjects(f))
+	}
 }
 
 func TestSubjectsAreBounded(t *testing.T) {

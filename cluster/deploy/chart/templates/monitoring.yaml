@@ -180,12 +180,12 @@ their severity. If a row has an expr, that reports their cause, and the codes fi
 {{- $node := $scope.node }}
 {{- $volumes := printf "namespace=%q,persistentvolumeclaim=~\"data-%s-[0-9]+\"" .Release.Namespace $name }}
 {{- with .Values.metrics.alerts }}
-  # A cluster is missed for an hour after its last scrape, and then for as long as it has targets. The last line is for a
+  # A cluster is missed for a day after its last scrape, and then for as long as it has targets. The last line is for a
   # Prometheus that knows none.
   - alert: KeystewardScrapeFails
     runbook: nothing-can-be-scraped
     expr: >-
-      group by ({{ $cluster }}) (last_over_time(keysteward_leader{ {{- $own -}} }[1h])
+      group by ({{ $cluster }}) (last_over_time(keysteward_leader{ {{- $own -}} }[1d])
       or ALERTS{alertname="KeystewardScrapeFails"} and on ({{ $cluster }}) up{ {{- $own -}} }
       {{- with $scope.job }} or up{ {{- $own }},job="{{ . }}"}{{ end }})
       unless on ({{ $cluster }}) keysteward_leader{ {{- $own -}} }
@@ -236,14 +236,19 @@ their severity. If a row has an expr, that reports their cause, and the codes fi
     annotations:
       summary: Keysteward has no leader
       description: Validators that use the remote signer miss every duty. No keys are assigned and no deposits are made.
-  # If one member is unreachable, KeystewardNeedsAttention names it, and this alert would page a second time.
+  # If one member is unreachable, KeystewardNeedsAttention names it, and this alert would page a second time. That does not hold
+  # if a critical alert of that name mutes it, as in kube-prometheus-stack, or if members fail in turn, each too briefly for it.
+  {{- $tolerance := printf "keysteward_failure_tolerance{%s}" $own }}
   - alert: KeystewardToleratesNoFailure
     runbook: a-node-is-down
     expr: >-
-      max by ({{ $cluster }}) (keysteward_failure_tolerance{ {{- $own -}} } == 0
+      max by ({{ $cluster }}) ({{ $tolerance }} == 0
       and on ({{ $node }}) keysteward_leader{ {{- $own -}} } == 1
       {{- if not (has "KeystewardNeedsAttention" (.disabled | default list)) }}
-      unless on ({{ $node }}) keysteward_attention{ {{- $own }},code="member-unreachable"} == 1
+      unless on ({{ $node }}) (keysteward_attention{ {{- $own }},code="member-unreachable"} == 1
+      unless on ({{ $cluster }}) ALERTS{alertname="KeystewardNeedsAttention",severity="critical"}
+      unless on ({{ $node }}) (max_over_time({{ $tolerance }}[15m]) == 0 and {{ $tolerance }} offset 15m
+      unless on ({{ $cluster }}) ALERTS{alertname="KeystewardNeedsAttention",code="member-unreachable"}))
       {{- end }})
     for: 5m
     labels: {severity: warning}
