@@ -52,7 +52,7 @@ var scripts = map[string]script{
 		5, repair,
 		[]change{crash(theLeader)},
 		replacedWithin(askEvery + 100*ms),
-		edit{"probe.go", "d.noteFailure(p, refused)", ""},
+		edit{"probe.go", "d.noteFailure(p, refused)", "_ = refused"},
 	},
 	"a voter that has just started needs no timeout either": {
 		3, crash(follower1),
