@@ -419,7 +419,7 @@ var (
 	SeedUsedElsewhere = declare(Kind{
 		code: "seed-used-elsewhere", severity: "critical", area: "deposits",
 		alert: "KeystewardSeedUsedElsewhere", runbook: "by-alert",
-		when: "a [third-party deposit](../validators/deposits.md#third-party-deposits) of the last 24 hours is signed with a key of the seed",
+		when: "a [third-party deposit](../validators/deposits.md#third-party-deposits) that was made or found in the last 24 hours is signed with a key of the seed",
 	})
 	SettingRefused = declare(Kind{
 		code: "setting-refused", severity: "warning", area: "keys",

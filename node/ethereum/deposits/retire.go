@@ -51,6 +51,7 @@ func (it *depositIteration) retireForeign(ctx context.Context) error {
 				TxHash: at.TxHash[:], BlockNumber: at.BlockNumber, BlockHash: at.BlockHash[:],
 				Reason: "third-party deposit in " + at.Where(),
 			})
+			it.thirdParty.noteRetired(at.Key)
 			it.log.Warn("key retired: third-party deposit",
 				"pubkey", at.Key.String(), "transaction", at.TxHash, "block", at.BlockNumber)
 		}

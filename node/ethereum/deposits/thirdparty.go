@@ -42,7 +42,8 @@ type thirdPartyDeposit struct {
 	// needs no such signature.
 	signedWithKey bool
 	final         bool
-	// at is when the deposit was made. It is set only if signedWithKey is.
+	// at is when the deposit was made, or when it made the cluster retire the key. It is set only if
+	// signedWithKey is.
 	at time.Time
 }
 
@@ -69,6 +70,17 @@ type thirdPartySearch struct {
 	// toRecheck has the keys to look up again because they have new events.
 	toRecheck map[validator.PublicKey]bool
 	found     map[depositindex.Event]*thirdPartyDeposit
+	// retired has the planned keys that this leader has retired because of a third-party deposit.
+	retired map[validator.PublicKey]bool
+}
+
+// noteRetired makes the key's deposits count as new, however old they are. Another cluster with the
+// seed pays for the next index, and that shows only when this cluster needs the key.
+func (s *thirdPartySearch) noteRetired(key validator.PublicKey) {
+	if s.retired == nil {
+		s.retired = make(map[validator.PublicKey]bool)
+	}
+	s.retired[key] = true
 }
 
 // recheck adds a key to look up in this iteration.
@@ -222,8 +234,8 @@ func (it *depositIteration) checkSignatures(ctx context.Context, unchecked []*th
 		return err
 	}
 	for i, f := range unchecked {
-		if calls[i].Error != nil && !f.final {
-			continue // A reorg may have replaced the deposit's block.
+		if err := calls[i].Error; err != nil && !chain.IsPruned(err) && !it.chain.MayBePruned(f.BlockNumber) {
+			continue // The next iteration asks again, unless a reorg has removed the deposit.
 		}
 		f.signedWithKey = slices.ContainsFunc(logs[i], it.signedDeposit(f))
 		if !f.signedWithKey {
@@ -247,7 +259,7 @@ func (it *depositIteration) noteSigned(ctx context.Context, f *thirdPartyDeposit
 			return err
 		}
 	}
-	f.at, err = it.timeOf(ctx, f.BlockNumber)
+	f.at, err = it.timeOf(ctx, f)
 	if err != nil {
 		return err
 	}
@@ -256,11 +268,12 @@ func (it *depositIteration) noteSigned(ctx context.Context, f *thirdPartyDeposit
 	return nil
 }
 
-// timeOf returns when a block was made, so that a new leader does not take an old deposit for a new
-// one. A block that is not final counts as new, and one that is pruned has the zero time.
-func (it *depositIteration) timeOf(ctx context.Context, number uint64) (time.Time, error) {
+// timeOf returns when a deposit's block was made, so that a new leader does not take an old deposit
+// for a new one. A block that is not final counts as new, and one that is pruned has the zero time.
+func (it *depositIteration) timeOf(ctx context.Context, f *thirdPartyDeposit) (time.Time, error) {
 	now := it.cfg.Now().UTC()
-	if !it.chain.IsFinal(number) {
+	number := f.BlockNumber
+	if !it.chain.IsFinal(number) || it.thirdParty.retired[f.key] {
 		return now, nil
 	}
 	var block *chain.Block
@@ -326,6 +339,7 @@ func (it *depositIteration) reportThirdParty() {
 	signed := make(map[validator.PublicKey]bool)
 	toppedUp := make(map[validator.PublicKey]bool)
 	var use *SeedUse
+	last := it.seedUse.Load()
 	checked := it.thirdPartyDeposits()
 	for _, f := range checked {
 		if !f.signedWithKey {
@@ -333,11 +347,17 @@ func (it *depositIteration) reportThirdParty() {
 			continue
 		}
 		signed[f.key] = true
-		use = &SeedUse{Keys: len(signed), Key: f.key.String(), Place: f.Where(), At: f.at}
+		if last != nil && last.Key == f.key.String() && last.At.After(f.at) {
+			f.at = last.At // This node retired the key when it last led.
+		}
+		if use == nil || !f.at.Before(use.At) {
+			use = &SeedUse{Key: f.key.String(), Place: f.Where(), At: f.at}
+		}
+		use.Keys = len(signed)
 	}
 	// A search that is still running does not replace what an earlier one has found.
 	isComplete := it.thirdParty.scannedAll && len(checked) == len(it.thirdParty.found)
-	if last := it.seedUse.Load(); isComplete || last == nil || (use != nil && use.At.After(last.At)) {
+	if isComplete || last == nil || (use != nil && use.At.After(last.At)) {
 		it.seedUse.Store(use)
 	}
 	it.metrics.setThirdParty(len(signed), len(toppedUp))

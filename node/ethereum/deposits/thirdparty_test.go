@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ethereum/go-ethereum/common"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
@@ -15,7 +14,6 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmtest"
 	"github.com/keysteward/keysteward/node/ethereum/chain"
 	"github.com/keysteward/keysteward/node/ethereum/chaintest"
-	"github.com/keysteward/keysteward/node/ethereum/depositindex"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
@@ -249,22 +247,41 @@ func TestSearchForThirdPartyDepositsContinues(t *testing.T) {
 	require.Len(t, d.thirdParty.found, 5)
 }
 
-// A third-party deposit is reported only after its signature was checked, or its block is final.
-func TestThirdPartyDepositInAReorgedBlock(t *testing.T) {
+func TestFailedLookupDoesNotMakeASignedDepositATopUp(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1)
+	s.Ask("a", 1)
+	s.runUntilStable(s.controller(), s.Begin())
+	s.deposited(0)
+	s.Front.Refusing(func(call chaintest.Call) bool {
+		return call.Method == "eth_getLogs" && bytes.Contains(call.Params[0], []byte("blockHash"))
+	})
 	d := s.controller()
 	leader := s.Begin()
 	s.runUntilStable(d, leader)
-	p := &depositIteration{Controller: d, session: leader, view: leader.View()}
-	require.NoError(t, p.readChain(t.Context()))
-	f := &thirdPartyDeposit{Place: depositindex.Place{BlockNumber: 1 << 20, BlockHash: common.Hash{1}}}
-	require.NoError(t, p.checkSignatures(t.Context(), []*thirdPartyDeposit{f}))
-	require.False(t, f.checked)
-	f.final = true
-	require.NoError(t, p.checkSignatures(t.Context(), []*thirdPartyDeposit{f}))
-	require.True(t, f.checked)
-	require.False(t, f.signedWithKey)
+	require.Len(t, d.thirdParty.found, 1)
+	requireFound(t, d, 0, 0)
+	s.Front.Refusing(nil)
+	s.runUntilStable(d, leader)
+	requireFound(t, d, 1, 0)
+}
+
+func TestOldDepositForTheNextKeyIsNewWhenItIsFound(t *testing.T) {
+	t.Parallel()
+	s := newScene(t, chaintest.NewChain(t), 1)
+	s.Ask("a", 1)
+	s.runUntilStable(s.controller(), s.Begin())
+	s.deposited(1)
+	later := time.Unix(int64(s.Head().Time), 0).Add(48 * time.Hour) //nolint:gosec // seconds fit
+	d := s.controller()
+	d.cfg.Now = func() time.Time { return later }
+	s.Ask("b", 1)
+	for range 2 {
+		s.runUntilStable(d, s.Begin())
+		require.Equal(t, s.pubkey(1).String(), d.SeedUse().Key)
+		require.WithinDuration(t, later, d.SeedUse().At, 0)
+		d.thirdParty = thirdPartySearch{}
+	}
 }
 
 // A new leader dates a final deposit by its block, so that an old one raises no new alert.

@@ -9,8 +9,8 @@ import (
 var SeedUsedElsewhere = &Kind{
 	Code: "seed-used-elsewhere", Severity: critical, Area: wire.AreaDeposits,
 	Alert: "KeystewardSeedUsedElsewhere", Runbook: remedyTable,
-	When: "a [third-party deposit](../validators/deposits.md#third-party-deposits) of the last 24 hours is signed " +
-		"with a key of the seed",
+	When: "a [third-party deposit](../validators/deposits.md#third-party-deposits) that was made or found in the last 24 hours " +
+		"is signed with a key of the seed",
 }
 
 var seedUse = Check{Kinds: []*Kind{SeedUsedElsewhere}, Find: seedUseItems}
@@ -24,7 +24,7 @@ func seedUseItems(f *facts.Facts) []Item {
 		Title:   "Another party may have the seed",
 		Since:   f.SeedUse().At,
 		Text:    SeedUseText(f),
-		Action:  "Find out who sent it. Stop any other cluster with this seed, or validators will be slashed.",
+		Action:  "Find out who sent it: keysteward deposits verify lists the transaction. Stop any other cluster with this seed, or validators will be slashed.",
 		Command: "keysteward keys show " + f.SeedUse().Key,
 	}}
 }

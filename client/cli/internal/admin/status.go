@@ -40,7 +40,7 @@ features are omitted. The command also works without a leader.
 
 Exit codes: 0 healthy, or a notice, as during a restart; 1 the first line is a warning or
 worse, or the request was rejected; 2 invalid flag; 4 no server could answer. With --watch,
-the last state counts. With --quiet, nothing is printed if the exit code is 0.`
+the last state counts. With --quiet, no text is printed if the exit code is 0; JSON and YAML are.`
 	cmd.Example = "  keysteward status --watch\n  keysteward status --context prod --output json"
 	return cmd
 }
