@@ -82,6 +82,9 @@ func TestAlertsNameTheirSubjects(t *testing.T) {
 		emptyAlertCase("a critical item can mute the dead follower").withNodeOfThree("a", 1).withNodeOfThree("b", 1).
 			withItem("a", "key-front-run", "critical", throughout).
 			pages("6m", unreachable, `NeedsAttention code="key-front-run"`, "ToleratesNoFailure"),
+		emptyAlertCase("so can one of another cluster").withNodeOfThree("a", 1).withNodeOfThree("b", 1).
+			with("keysteward_attention", "a", `cluster="west",code="key-front-run",severity="critical"`, throughout).
+			pages("6m", unreachable, `NeedsAttention cluster="west",code="key-front-run"`, "ToleratesNoFailure"),
 		emptyAlertCase("a follower is dead").withNodeOfThree("a", 1).withNodeOfThree("b", 1).
 			withNames("a", "0x240").withSubject("a", "member-unreachable", `member="c"`, throughout).
 			pages("4m30s").pages("5m", unreachable+`member="c"`).pages("25m", unreachable+`member="c"`),

@@ -70,7 +70,8 @@ type Report struct {
 	// Chain summarizes the duties on the chain. It dates from the last time that this member was
 	// the leader.
 	Chain *watcher.Summary `json:"chain,omitempty"`
-	// SeedUse dates from the last time that this member was the leader.
+	// SeedUse dates from the last time that this member was the leader. For a day, a later one of
+	// any member replaces it, so that it outlasts a rolling restart.
 	SeedUse *deposits.SeedUse `json:"seedUse,omitempty"`
 	// Sightings says since when this member has known some of its problems, so that one that has
 	// just started can continue from there. [Reports] fills it in.

@@ -77,7 +77,7 @@ groups:
         expr: max by (cluster, namespace, job) (keysteward_failure_tolerance{job!=""} ==
           0 and on (cluster, namespace, job, instance) keysteward_leader{job!=""} == 1 unless
           on (cluster, namespace, job, instance) (keysteward_attention{job!="",code="member-unreachable"}
-          == 1 unless on (cluster, namespace, job) ALERTS{alertname="KeystewardNeedsAttention",severity="critical"}
+          == 1 unless on (namespace) ALERTS{alertname="KeystewardNeedsAttention",severity="critical",code!="member-unreachable"}
           unless on (cluster, namespace, job, instance) (max_over_time(keysteward_failure_tolerance{job!=""}[15m])
           == 0 and keysteward_failure_tolerance{job!=""} offset 15m unless on (cluster,
           namespace, job) ALERTS{alertname="KeystewardNeedsAttention",code="member-unreachable"})))

@@ -28,6 +28,8 @@ const (
 	// updatePerIteration is how many third-party deposits are checked with the execution client in
 	// one iteration.
 	updatePerIteration = 64
+	// retryOldBlocks is the pause between lookups in a block that the client may never have again.
+	retryOldBlocks = 10 * time.Minute
 )
 
 // thirdPartyDeposit is a deposit for one of the cluster's keys that the cluster did not make.
@@ -38,6 +40,7 @@ type thirdPartyDeposit struct {
 	// checked is set once the signature was checked. Until then, the field signedWithKey has no
 	// meaning.
 	checked bool
+	retryAt time.Time
 	// signedWithKey is set if the deposit was signed with the validator's secret key. A top-up
 	// needs no such signature.
 	signedWithKey bool
@@ -215,7 +218,7 @@ func (it *depositIteration) updateThirdPartyDeposits(ctx context.Context, view *
 			}
 			f.final = true
 		}
-		if !f.checked && len(unchecked) < updatePerIteration {
+		if !f.checked && !it.cfg.Now().Before(f.retryAt) && len(unchecked) < updatePerIteration {
 			unchecked = append(unchecked, f)
 		}
 	}
@@ -234,8 +237,12 @@ func (it *depositIteration) checkSignatures(ctx context.Context, unchecked []*th
 		return err
 	}
 	for i, f := range unchecked {
-		if err := calls[i].Error; err != nil && !chain.IsPruned(err) && !it.chain.MayBePruned(f.BlockNumber) {
-			continue // The next iteration asks again, unless a reorg has removed the deposit.
+		if len(logs[i]) == 0 && !chain.IsPruned(calls[i].Error) {
+			// The lookup has failed, or a reorg has removed the deposit.
+			if it.chain.MayBePruned(f.BlockNumber) {
+				f.retryAt = it.cfg.Now().Add(retryOldBlocks)
+			}
+			continue
 		}
 		f.signedWithKey = slices.ContainsFunc(logs[i], it.signedDeposit(f))
 		if !f.signedWithKey {
@@ -339,7 +346,6 @@ func (it *depositIteration) reportThirdParty() {
 	signed := make(map[validator.PublicKey]bool)
 	toppedUp := make(map[validator.PublicKey]bool)
 	var use *SeedUse
-	last := it.seedUse.Load()
 	checked := it.thirdPartyDeposits()
 	for _, f := range checked {
 		if !f.signedWithKey {
@@ -347,9 +353,6 @@ func (it *depositIteration) reportThirdParty() {
 			continue
 		}
 		signed[f.key] = true
-		if last != nil && last.Key == f.key.String() && last.At.After(f.at) {
-			f.at = last.At // This node retired the key when it last led.
-		}
 		if use == nil || !f.at.Before(use.At) {
 			use = &SeedUse{Key: f.key.String(), Place: f.Where(), At: f.at}
 		}
@@ -357,7 +360,7 @@ func (it *depositIteration) reportThirdParty() {
 	}
 	// A search that is still running does not replace what an earlier one has found.
 	isComplete := it.thirdParty.scannedAll && len(checked) == len(it.thirdParty.found)
-	if isComplete || last == nil || (use != nil && use.At.After(last.At)) {
+	if last := it.seedUse.Load(); isComplete || last == nil || (use != nil && use.At.After(last.At)) {
 		it.seedUse.Store(use)
 	}
 	it.metrics.setThirdParty(len(signed), len(toppedUp))

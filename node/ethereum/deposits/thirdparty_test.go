@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ethereum/go-ethereum/core/types"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
@@ -262,6 +263,10 @@ func TestFailedLookupDoesNotMakeASignedDepositATopUp(t *testing.T) {
 	require.Len(t, d.thirdParty.found, 1)
 	requireFound(t, d, 0, 0)
 	s.Front.Refusing(nil)
+	s.Front.Forget(func(*types.Log) bool { return false })
+	s.runUntilStable(d, leader)
+	requireFound(t, d, 0, 0)
+	s.Front.Forget(func(*types.Log) bool { return true })
 	s.runUntilStable(d, leader)
 	requireFound(t, d, 1, 0)
 }
@@ -276,12 +281,9 @@ func TestOldDepositForTheNextKeyIsNewWhenItIsFound(t *testing.T) {
 	d := s.controller()
 	d.cfg.Now = func() time.Time { return later }
 	s.Ask("b", 1)
-	for range 2 {
-		s.runUntilStable(d, s.Begin())
-		require.Equal(t, s.pubkey(1).String(), d.SeedUse().Key)
-		require.WithinDuration(t, later, d.SeedUse().At, 0)
-		d.thirdParty = thirdPartySearch{}
-	}
+	s.runUntilStable(d, s.Begin())
+	require.Equal(t, s.pubkey(1).String(), d.SeedUse().Key)
+	require.WithinDuration(t, later, d.SeedUse().At, 0)
 }
 
 // A new leader dates a final deposit by its block, so that an old one raises no new alert.

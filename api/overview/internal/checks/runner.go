@@ -14,7 +14,7 @@ type Runner struct {
 	// relayed has those of firstSeen whose kinds are in relayedKinds.
 	relayed map[string]facts.Sighting
 	// podPools has the pools of the pods that the last run's items were about.
-	podPools map[itemID]string
+	podPools map[string]string
 	outage   lastOutage
 	// scanItems came from scan. scanCost counts them, including those that were ruled out.
 	scan      *facts.Scan
@@ -86,12 +86,13 @@ func (r *Runner) pastGrace(f *facts.Facts, items []Item) []Item {
 // rememberPools keeps an item's subject when its pod is stopped, which would otherwise raise a new
 // alert outside the silence for its pool.
 func (r *Runner) rememberPools(f *facts.Facts, items []Item) {
-	pools := make(map[itemID]string)
+	pools := make(map[string]string)
 	for i := range items {
 		it := &items[i]
-		if _, _, isPod := it.Scope.Pod(); isPod {
-			it.formerPool = r.podPools[it.id()]
-			pools[it.id()] = poolOfPod(f, it)
+		if namespace, pod, isPod := it.Scope.Pod(); isPod {
+			name := namespace + "/" + pod
+			it.formerPool = r.podPools[name]
+			pools[name] = poolOfPod(f, it)
 		}
 	}
 	r.podPools = pools

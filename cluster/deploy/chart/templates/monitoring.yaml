@@ -246,7 +246,7 @@ their severity. If a row has an expr, that reports their cause, and the codes fi
       and on ({{ $node }}) keysteward_leader{ {{- $own -}} } == 1
       {{- if not (has "KeystewardNeedsAttention" (.disabled | default list)) }}
       unless on ({{ $node }}) (keysteward_attention{ {{- $own }},code="member-unreachable"} == 1
-      unless on ({{ $cluster }}) ALERTS{alertname="KeystewardNeedsAttention",severity="critical"}
+      unless on (namespace) ALERTS{alertname="KeystewardNeedsAttention",severity="critical",code!="member-unreachable"}
       unless on ({{ $node }}) (max_over_time({{ $tolerance }}[15m]) == 0 and {{ $tolerance }} offset 15m
       unless on ({{ $cluster }}) ALERTS{alertname="KeystewardNeedsAttention",code="member-unreachable"}))
       {{- end }})
