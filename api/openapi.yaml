@@ -374,6 +374,16 @@ paths:
           in: query
           description: Only the key with this index on the beacon chain.
           schema: {type: integer, format: int64, minimum: 0}
+        - &keyNamespace
+          name: namespace
+          in: query
+          description: Only keys that a pod in this namespace has, has reserved, or left in quarantine. The counts ignore it.
+          schema: {type: string}
+        - &keyPod
+          name: pod
+          in: query
+          description: The same for pods with this name.
+          schema: {type: string}
         - *pool
         - {$ref: "#/components/parameters/Cursor"}
         - {$ref: "#/components/parameters/Limit"}
@@ -845,6 +855,100 @@ paths:
         "204": {description: The keys are in the pool.}
         default: {$ref: "#/components/responses/Problem"}
 
+  /v1/keys/confirm-stopped:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: confirmKeysStopped
+      tags: [keys]
+      summary: Confirm that no other validator uses these keys
+      description: |
+        Does for each key what `/v1/keys/{pubkey}/confirm-stopped` does. `KeyResults` says how a batch
+        ends. Roles: admin, operator.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/StoppedKeys"}
+      responses:
+        "200":
+          description: The results, which can include refusals and can end before the last key.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/KeyResults"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/keys/retire:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: retireKeys
+      tags: [keys]
+      summary: Retire several keys
+      description: |
+        Does for each key what `/v1/keys/{pubkey}/retire` does. `KeyResults` says how a batch
+        ends. Roles: admin, operator.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Retirements"}
+      responses:
+        "200":
+          description: The results, which can include refusals and can end before the last key.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/KeyResults"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/keys/unretire:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: unretireKeys
+      tags: [keys]
+      summary: Undo an operator's retirement of several keys
+      description: |
+        Does for each key what `/v1/keys/{pubkey}/unretire` does. `KeyResults` says how a batch
+        ends. Roles: admin.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/RetiredKeys"}
+      responses:
+        "200":
+          description: The results, which can include refusals and can end before the last key.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/KeyResults"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/keys/lookup:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: findKeys
+      tags: [keys]
+      summary: Find keys by public key, prefix, validator index or seed index
+      description: |
+        Changes nothing. Returns the keys that match any entry of the body and that the caller can
+        list. Each has the fields of a listed key, and the pause that covers it.
+        Roles: admin, operator, auditor, viewer.
+      parameters:
+        - {$ref: "#/components/parameters/Cursor"}
+        - {$ref: "#/components/parameters/Limit"}
+        - {$ref: "#/components/parameters/Consistency"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/KeySelection"}
+      responses:
+        "200":
+          description: One page of keys, by public key.
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/FoundKeys"}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/key-checks:
     parameters:
       - {$ref: "#/components/parameters/Forward"}
@@ -1066,6 +1170,8 @@ paths:
         - name: state
           in: query
           schema: {$ref: "#/components/schemas/DepositState"}
+        - *keyNamespace
+        - *keyPod
         - *pool
         - {$ref: "#/components/parameters/Cursor"}
         - {$ref: "#/components/parameters/Limit"}
@@ -1595,6 +1701,10 @@ paths:
           description: First sequence number; if that record is no longer kept, the oldest.
           schema: {type: integer, format: int64, minimum: 0, default: 0}
         - {$ref: "#/components/parameters/Limit"}
+        - name: last
+          in: query
+          description: Begin so late that at most this many matching records remain. Omit it for the following pages.
+          schema: {type: integer, format: int64, minimum: 1}
         - name: action
           in: query
           description: Only this action, such as `key.disclose`, or all with a prefix that ends with a dot, such as `key.`.
@@ -5490,6 +5600,81 @@ components:
         epoch: {type: integer, format: int64}
         signature: {type: string}
         submitted: {type: boolean}
+    KeySelection:
+      type: object
+      additionalProperties: false
+      description: The lists have 1 to 10,000 entries together.
+      properties:
+        pubkeys: {type: array, items: {type: string}}
+        prefixes: {type: array, items: {type: string}, description: "The first 4 to 12 hex digits of public keys, in lower case and without 0x."}
+        validatorIndexes: {type: array, items: {type: integer, format: int64, minimum: 0}}
+        seedRanges: {type: array, items: {$ref: "#/components/schemas/SeedRange"}}
+    SeedRange:
+      type: object
+      additionalProperties: false
+      description: A range of derivation indexes that includes both ends. Imported keys have no such index.
+      required: [first, last]
+      properties:
+        first: {type: integer, format: int64, minimum: 0}
+        last: {type: integer, format: int64, minimum: 0}
+    FoundKeys:
+      type: object
+      additionalProperties: false
+      required: [keys]
+      properties:
+        keys: {type: array, items: {$ref: "#/components/schemas/Key"}}
+        nextCursor: {type: string, description: Absent on the last page.}
+    FencedKey:
+      type: object
+      additionalProperties: false
+      required: [pubkey, fence]
+      properties:
+        pubkey: {type: string}
+        fence: {type: integer, format: int64, minimum: 0, description: Fencing token of the key.}
+    StoppedKeys:
+      type: object
+      additionalProperties: false
+      required: [keys]
+      properties:
+        keys: {type: array, items: {$ref: "#/components/schemas/FencedKey"}, description: "1 to 1,000 keys."}
+        withoutDeposit: {type: boolean, description: As in `StoppedKey`.}
+        withoutChainCheck: {type: boolean, description: As in `StoppedKey`.}
+        named: {type: boolean, description: As in `StoppedKey`.}
+    Retirements:
+      type: object
+      additionalProperties: false
+      required: [pubkeys, reason]
+      properties:
+        pubkeys: {type: array, items: {type: string}, description: "1 to 1,000 public keys."}
+        reason: {type: string, minLength: 1, maxLength: 256, description: As in `Retirement`.}
+        force: {type: boolean, description: As in `Retirement`.}
+    RetiredKeys:
+      type: object
+      additionalProperties: false
+      required: [keys]
+      properties:
+        keys: {type: array, items: {$ref: "#/components/schemas/FencedKey"}, description: "1 to 1,000 keys."}
+    KeyResults:
+      type: object
+      additionalProperties: false
+      description: |
+        A batch is not all or nothing. Each key has its own access check and audit record. The batch
+        ends at the first key that fails, or after two seconds. Up to 15 keys after a failed one can
+        have results too, if the state did not foretell the failure. Keys without a result are
+        unchanged. Send them again, with those whose problem has the status 429 or 503. If the first
+        key has such a problem or an invalid field, the request itself fails with it.
+      required: [results]
+      properties:
+        results: {type: array, items: {$ref: "#/components/schemas/KeyResult"}, description: "The results of the first keys, in the order of the request."}
+    KeyResult:
+      type: object
+      additionalProperties: false
+      description: The change is done unless there is a problem. The key is shown as it is afterward, unless the caller has no access to it.
+      required: [pubkey]
+      properties:
+        pubkey: {type: string}
+        key: {$ref: "#/components/schemas/Key"}
+        problem: {$ref: "#/components/schemas/Problem"}
     StoppedKey:
       type: object
       additionalProperties: false

@@ -30,6 +30,12 @@ type AuditFilter struct {
 
 // AuditPage returns a page of matching audit records, beginning at the sequence number from.
 func (c *Client) AuditPage(ctx context.Context, f AuditFilter, from int64) (wire.AuditPage, error) {
+	return c.AuditTail(ctx, f, from, 0)
+}
+
+// AuditTail is [Client.AuditPage], but skips all records before the last matching ones. A last of 0
+// skips none, and neither do servers of 0.11.0. Use AuditPage for the following pages.
+func (c *Client) AuditTail(ctx context.Context, f AuditFilter, from int64, last int) (wire.AuditPage, error) {
 	query := url.Values{}
 	for name, value := range map[string]string{
 		"action": f.Action,
@@ -44,7 +50,10 @@ func (c *Client) AuditPage(ctx context.Context, f AuditFilter, from int64) (wire
 	if from > 0 {
 		query.Set("from", strconv.FormatInt(from, 10))
 	}
-	page, err := doAs[wire.AuditPage](ctx, c, call{method: http.MethodGet, path: pathAudit, query: query})
+	if last > 0 {
+		query.Set("last", strconv.Itoa(last))
+	}
+	page, err := doNarrowed[wire.AuditPage](ctx, c, call{method: http.MethodGet, path: pathAudit, query: query}, "last")
 	if err != nil {
 		return page, fmt.Errorf("audit records: %w", err)
 	}

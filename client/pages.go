@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"net/http"
@@ -35,7 +36,19 @@ func (c *Client) KeyPage(ctx context.Context, state wire.KeyState, cursor string
 
 // KeyPage returns one page of this pool's keys. See [Client.KeyPage].
 func (p Pool) KeyPage(ctx context.Context, state wire.KeyState, cursor string) (wire.KeyPage, error) {
-	page, err := doAs[wire.KeyPage](ctx, p.c, p.listCall(pathKeys, "state", string(state), "cursor", cursor))
+	return p.KeyPageOfPods(ctx, PodFilter{}, state, cursor)
+}
+
+// PodFilter selects the keys that pods have, have reserved, or have left in quarantine. An empty
+// field matches all. Servers of 0.11.0 do not filter, so check each key before you act on it.
+type PodFilter struct{ Namespace, Pod string }
+
+// KeyPageOfPods is [Pool.KeyPage] for the keys of some pods. The counts cover all keys of the pool.
+func (p Pool) KeyPageOfPods(
+	ctx context.Context, pods PodFilter, state wire.KeyState, cursor string,
+) (wire.KeyPage, error) {
+	q := p.listCall(pathKeys, "state", string(state), "cursor", cursor, "namespace", pods.Namespace, "pod", pods.Pod)
+	page, err := doNarrowed[wire.KeyPage](ctx, p.c, q, "namespace", "pod")
 	if err != nil {
 		return page, fmt.Errorf("keys: %w", err)
 	}
@@ -84,7 +97,17 @@ func (c *Client) DepositPage(ctx context.Context, state wire.DepositState, curso
 
 // DepositPage returns one page of this pool's deposits. See [Client.DepositPage].
 func (p Pool) DepositPage(ctx context.Context, state wire.DepositState, cursor string) (wire.DepositPage, error) {
-	page, err := doAs[wire.DepositPage](ctx, p.c, p.listCall(pathDeposits, "state", string(state), "cursor", cursor))
+	return p.DepositPageOfPods(ctx, PodFilter{}, state, cursor)
+}
+
+// DepositPageOfPods is [Pool.DepositPage] for the keys of some pods. The counts cover all deposits
+// of the pool.
+func (p Pool) DepositPageOfPods(
+	ctx context.Context, pods PodFilter, state wire.DepositState, cursor string,
+) (wire.DepositPage, error) {
+	q := p.listCall(pathDeposits,
+		"state", string(state), "cursor", cursor, "namespace", pods.Namespace, "pod", pods.Pod)
+	page, err := doNarrowed[wire.DepositPage](ctx, p.c, q, "namespace", "pod")
 	if err != nil {
 		return page, fmt.Errorf("deposits: %w", err)
 	}
@@ -115,6 +138,19 @@ func (p Pool) listCall(path string, pairs ...string) call {
 		}
 	}
 	return call{method: http.MethodGet, path: path, query: query}
+}
+
+// doNarrowed is [doAs] for a read with query parameters that only shorten the answer. If the server
+// refuses one of them, it asks again without them.
+func doNarrowed[T any](ctx context.Context, c *Client, q call, narrowing ...string) (T, error) {
+	answer, err := doAs[T](ctx, c, q)
+	if p, refused := errors.AsType[*Problem](err); !refused || !slices.Contains(narrowing, p.Field) {
+		return answer, err
+	}
+	for _, name := range narrowing {
+		q.query.Del(name)
+	}
+	return doAs[T](ctx, c, q)
 }
 
 // allPages yields the items of all pages. A repeated cursor is an error, because the iteration

@@ -34,11 +34,12 @@ func (c *Call) reserveMemory() (release func(), err error) {
 	return c.server.gate.Reserve(c.Caller, access.RequestMemory+access.BodyMemory(length))
 }
 
-// reserveAnswer charges the response to a GET request to the caller's memory quota, if one applies
-// (see [Call.reserveMemory]). Other methods are exempt, because a caller must always learn the
+// reserveAnswer charges the response to a read to the caller's memory quota, if one applies
+// (see [Call.reserveMemory]). Other requests are exempt, because a caller must always learn the
 // result of a change that it has made.
 func (c *Call) reserveAnswer(length int) (release func(), err error) {
-	if !c.Caller.Limited() || c.route.Method != http.MethodGet {
+	isRead := c.route.Method == http.MethodGet || c.route.servedBy == Reads
+	if !c.Caller.Limited() || !isRead {
 		return func() {}, nil
 	}
 	return c.server.gate.Reserve(c.Caller, access.AnswerMemory(int64(length)))

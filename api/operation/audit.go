@@ -35,6 +35,10 @@ func (s *Service) listAudit(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
+	surplus, err := surplusOf(c, records, matches)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
 	view := c.View
 	page := wire.AuditPage{
 		Records: []wire.AuditRecord{},
@@ -43,6 +47,10 @@ func (s *Service) listAudit(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	for a := range records {
 		if !matches(a) {
+			continue
+		}
+		if surplus > 0 {
+			surplus--
 			continue
 		}
 		if len(page.Records) == limit {
@@ -66,6 +74,25 @@ func recordsFrom(c *httpserver.Call, from uint64) (iter.Seq[*fsmpb.Audit], error
 	}
 	records := slices.DeleteFunc(c.View.RecordsOfKey(k).Records, func(a *fsmpb.Audit) bool { return a.GetSeq() < from })
 	return slices.Values(records), nil
+}
+
+// surplusOf returns how many matching records precede those that the query parameter "last" asks
+// for.
+func surplusOf(c *httpserver.Call, records iter.Seq[*fsmpb.Audit], matches func(*fsmpb.Audit) bool) (int64, error) {
+	if !c.Query.Has("last") {
+		return 0, nil
+	}
+	last, err := strconv.ParseInt(c.Query.Get("last"), 10, 64)
+	if err != nil || last < 1 {
+		return 0, problem.BadField("last", "%s is not a number from 1", problem.Quote(c.Query.Get("last")))
+	}
+	var total int64
+	for a := range records {
+		if matches(a) {
+			total++
+		}
+	}
+	return max(0, total-last), nil
 }
 
 // fromSeq returns the query parameter "from", which is the sequence number of the first record to

@@ -147,7 +147,7 @@ func (s *Service) Routes() []httpserver.Route {
 	}
 	restoreParams := []string{"replaceCluster", "forceOlder", "dryRun", "keepRemovedKeks"}
 	return append([]httpserver.Route{
-		op(get, "/v1/audit", auditors.WithSessions(), reads, s.listAudit, "from", "limit", "action",
+		op(get, "/v1/audit", auditors.WithSessions(), reads, s.listAudit, "from", "last", "limit", "action",
 			"caller", "object", "key"),
 		op(get, "/v1/tokens", auditors.WithSessions(), reads, s.listTokens),
 		op(post, "/v1/tokens", admins.NoSessions(), onLeader, httpserver.WithBody(s.createToken)),

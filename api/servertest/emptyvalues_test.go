@@ -72,6 +72,7 @@ var mayBeEmpty = map[string]string{
 	"KeyCheck":              "pool",
 	"KeyErasure":            "openedExports",
 	"KeyExport":             "again force",
+	"KeySelection":          "prefixes pubkeys seedRanges validatorIndexes",
 	"KubernetesClusterSpec": "csrStatus userEndpoint",
 	"LogicalCloud":          "status",
 	"LogicalCloudSpec": "annotations clusterRoles " +
@@ -87,11 +88,13 @@ var mayBeEmpty = map[string]string{
 	"RestoreWord":     "holdDeposits keepFeeRecipients noDeposits revertFeeRecipients withoutChainCheck",
 	"ResumeRequest":   "confirmStopped",
 	"Retirement":      "force",
+	"Retirements":     "force",
 	"RsyncConnection": "etcdPassword etcdTls etcdUser tls",
 	"SealKeyID":       "force",
 	"SignedByKey":     "signing_root",
 	"StakeOperation":  "amountGwei target",
 	"StoppedKey":      "named withoutChainCheck withoutDeposit",
+	"StoppedKeys":     "named withoutChainCheck withoutDeposit",
 	"TokenExtension":  "expires neverExpires",
 	"Transfer":        "to",
 }

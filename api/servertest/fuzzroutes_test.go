@@ -225,9 +225,22 @@ func routeSeeds(f *testing.F) (seeds []string) {
 		"POST /v1/keys/export": `{"pubkeys":["0x` + strings.Repeat("ab", 48) +
 			`"],"exportId":"0b2f6f0e-54c1-4c63-9d5e-3f1a7c9e2b44",` +
 			`"recipient":{"kem":32,"key":"CQAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="}}`,
-		"POST /v1/keys/erase":                    `{"pubkeys":["0x` + strings.Repeat("ab", 48) + `"]}`,
-		"POST /v1/keys/missing-deposits":         `{"pubkeys":["0x` + strings.Repeat("ab", 48) + `"]}`,
-		"POST /v1/keys/export-history":           `{"pubkeys":["0x` + strings.Repeat("ab", 48) + `"]}`,
+		"POST /v1/keys/erase":            `{"pubkeys":["0x` + strings.Repeat("ab", 48) + `"]}`,
+		"POST /v1/keys/missing-deposits": `{"pubkeys":["0x` + strings.Repeat("ab", 48) + `"]}`,
+		"POST /v1/keys/export-history":   `{"pubkeys":["0x` + strings.Repeat("ab", 48) + `"]}`,
+		"POST /v1/keys/lookup":           `{"prefixes":["abab"],"seedRanges":[{"first":0,"last":1}]}`,
+		"POST /v1/keys/retire": `{"reason":"exited","pubkeys":["0x` + strings.Repeat(
+			"ab",
+			48,
+		) + `"]}`,
+		"POST /v1/keys/unretire": `{"keys":[{"fence":1,"pubkey":"0x` + strings.Repeat(
+			"ab",
+			48,
+		) + `"}]}`,
+		"POST /v1/keys/confirm-stopped": `{"keys":[{"fence":1,"pubkey":"0x` + strings.Repeat(
+			"ab",
+			48,
+		) + `"}]}`,
 		"POST /v1/keys/confirm-chain":            `{"all":true}`,
 		"POST /v1/keys/{pubkey}/confirm-stopped": `{"fence":1}`,
 		"POST /v1/keys/{pubkey}/exit":            `{"validatorIndex":1}`,

@@ -3,6 +3,7 @@ package validators
 import (
 	"bytes"
 	"fmt"
+	"net/http"
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
@@ -117,9 +118,12 @@ func (s *Service) confirmStopped(c *httpserver.Call, body wire.StoppedKey) (http
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
+	return httpserver.Answer{Status: http.StatusNoContent}, s.confirmKeyStopped(c, pubkey, body)
+}
+
+func (s *Service) confirmKeyStopped(c *httpserver.Call, pubkey []byte, body wire.StoppedKey) error {
 	if body.Fence < 1 {
-		return httpserver.Answer{}, problem.BadField("fence",
-			"%d is not the fencing token of a key: expected 1 or greater", body.Fence)
+		return problem.BadField("fence", "%d is not the fencing token of a key: expected 1 or greater", body.Fence)
 	}
 	fence := uint64(body.Fence)
 	checkChain := s.cfg.KeyDuties != nil && !body.WithoutChainCheck
@@ -134,11 +138,12 @@ func (s *Service) confirmStopped(c *httpserver.Call, body wire.StoppedKey) (http
 		confirm.CheckChain = false
 		confirm.WaitMs = 0
 	}
-	answer, err := c.Change(fsmpb.NewCommand(confirm))
+	_, err := c.Propose(fsmpb.NewCommand(confirm))
 	if err != nil || !body.WithoutDeposit || !fsm.WaitsForDeposit(c.Node().View().Key(pubkey)) {
-		return answer, err
+		return err
 	}
-	return c.Change(fsmpb.NewCommand(&fsmpb.WaiveDeposit{Pubkey: pubkey, Fence: fence}))
+	_, err = c.Propose(fsmpb.NewCommand(&fsmpb.WaiveDeposit{Pubkey: pubkey, Fence: fence}))
+	return err
 }
 
 // cannotHaveSigned reports whether a confirmed key needs neither the check for activity nor the

@@ -33,11 +33,15 @@ func (s *Service) listKeys(c *httpserver.Call) (httpserver.Answer, error) {
 	if byIndex && err != nil {
 		return httpserver.Answer{}, problem.BadField("validatorIndex", "expected a number from 0")
 	}
+	hasPod, err := podFilter(c)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
 	matches := func(k *fsmpb.Key) bool {
 		if byIndex && (k.GetValidatorIndex() != index || k.GetValidatorStatus() == "") {
 			return false
 		}
-		return state == "" || string(state) == keyState(k.GetState())
+		return (state == "" || string(state) == keyState(k.GetState())) && hasPod(k)
 	}
 	show := func(k *fsmpb.Key) wire.Key { return s.keyWithQueuePosition(c, k) }
 	keys, next := paginate(visibleState{c}.keys(from), limit, (*fsmpb.Key).GetPubkey, matches, show)
@@ -121,9 +125,13 @@ func (s *Service) listDeposits(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
+	hasPod, err := podFilter(c)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
 	view := c.View
 	matches := func(d *fsmpb.Deposit) bool {
-		return state == "" || string(state) == depositState(d.GetState())
+		return (state == "" || string(state) == depositState(d.GetState())) && hasPod(view.Key(d.GetPubkey()))
 	}
 	show := func(d *fsmpb.Deposit) wire.Deposit { return depositOf(view, d) }
 	deposits, next := paginate(visibleState{c}.deposits(from), limit, (*fsmpb.Deposit).GetPubkey, matches, show)

@@ -129,10 +129,17 @@ func poolOfKey(key func(*httpserver.Call) (string, error)) func(*httpserver.Call
 		if err != nil {
 			return access.Object{}, err
 		}
-		view := c.Node().View()
-		if k := view.Key(pubkey); k != nil && c.Caller.InPool(view.PoolOf(k)) {
-			return access.Object{Pool: view.PoolOf(k)}, nil
-		}
-		return access.Object{}, problem.New(problem.NotFound, "key %s does not exist", httpserver.Hex(pubkey))
+		return objectOfKey(c, pubkey)
 	}
+}
+
+func objectOfKey(c *httpserver.Call, pubkey []byte) (access.Object, error) {
+	if len(c.Caller.Pools) == 0 {
+		return access.Object{}, nil
+	}
+	view := c.Node().View()
+	if k := view.Key(pubkey); k != nil && c.Caller.InPool(view.PoolOf(k)) {
+		return access.Object{Pool: view.PoolOf(k)}, nil
+	}
+	return access.Object{}, problem.New(problem.NotFound, "key %s does not exist", httpserver.Hex(pubkey))
 }

@@ -22,21 +22,25 @@ func retireKey(c *httpserver.Call, body wire.Retirement) (httpserver.Answer, err
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	if strings.TrimSpace(body.Reason) == "" || len(body.Reason) > maxReason {
-		return httpserver.Answer{}, problem.BadField("reason", "expected a reason of 1 to %d bytes", maxReason)
-	}
-	if !body.Force {
-		if err := refuseRetiringOnlyCopy(c, pubkey); err != nil {
-			return httpserver.Answer{}, err
-		}
-	}
-	retire := &fsmpb.RetireKeys{
-		Pubkeys: [][]byte{pubkey}, Reason: fsm.RetiredOperator, Detail: body.Reason, Force: body.Force,
-	}
-	if _, err := c.Propose(fsmpb.NewCommand(retire)); err != nil {
+	if err := retire(c, pubkey, body); err != nil {
 		return httpserver.Answer{}, err
 	}
 	return httpserver.OK(keyOf(c, c.Node().View(), c.Node().View().Key(pubkey))), nil
+}
+
+func retire(c *httpserver.Call, pubkey []byte, body wire.Retirement) error {
+	if strings.TrimSpace(body.Reason) == "" || len(body.Reason) > maxReason {
+		return problem.BadField("reason", "expected a reason of 1 to %d bytes", maxReason)
+	}
+	if !body.Force {
+		if err := refuseRetiringOnlyCopy(c, pubkey); err != nil {
+			return err
+		}
+	}
+	_, err := c.Propose(fsmpb.NewCommand(&fsmpb.RetireKeys{
+		Pubkeys: [][]byte{pubkey}, Reason: fsm.RetiredOperator, Detail: body.Reason, Force: body.Force,
+	}))
+	return err
 }
 
 // unretireKey undoes an operator's retirement. The state machine makes every check.
@@ -45,16 +49,20 @@ func (s *Service) unretireKey(c *httpserver.Call, body wire.RetiredKey) (httpser
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	if body.Fence < 0 {
-		return httpserver.Answer{}, problem.BadField("fence",
-			"%d is not the fencing token of a key: expected 0 or greater", body.Fence)
-	}
-	unretire := &fsmpb.UnretireKey{Pubkey: pubkey, Fence: uint64(body.Fence), ReadsChain: s.cfg.MissingDeposits != nil}
-	if _, err := c.Propose(fsmpb.NewCommand(unretire)); err != nil {
+	if err := s.unretire(c, pubkey, body.Fence); err != nil {
 		return httpserver.Answer{}, err
 	}
 	view := c.Node().View()
 	return httpserver.OK(keyOf(c, view, view.Key(pubkey))), nil
+}
+
+func (s *Service) unretire(c *httpserver.Call, pubkey []byte, fence int64) error {
+	if fence < 0 {
+		return problem.BadField("fence", "%d is not the fencing token of a key: expected 0 or greater", fence)
+	}
+	unretire := &fsmpb.UnretireKey{Pubkey: pubkey, Fence: uint64(fence), ReadsChain: s.cfg.MissingDeposits != nil}
+	_, err := c.Propose(fsmpb.NewCommand(unretire))
+	return err
 }
 
 // refuseRetiringOnlyCopy refuses to retire an imported key. The cluster may have the only copy of

@@ -1007,6 +1007,24 @@ func (e ListKeysParamsConsistency) Valid() bool {
 	}
 }
 
+// Defines values for FindKeysParamsConsistency.
+const (
+	FindKeysParamsConsistencyLinearizable FindKeysParamsConsistency = "linearizable"
+	FindKeysParamsConsistencyStale        FindKeysParamsConsistency = "stale"
+)
+
+// Valid indicates whether the value is a known member of the FindKeysParamsConsistency enum.
+func (e FindKeysParamsConsistency) Valid() bool {
+	switch e {
+	case FindKeysParamsConsistencyLinearizable:
+		return true
+	case FindKeysParamsConsistencyStale:
+		return true
+	default:
+		return false
+	}
+}
+
 // Defines values for GetKeyParamsConsistency.
 const (
 	GetKeyParamsConsistencyLinearizable GetKeyParamsConsistency = "linearizable"
@@ -3064,6 +3082,13 @@ type ExportedKeys struct {
 	Secrets Sealed `json:"secrets"`
 }
 
+// FencedKey defines model for FencedKey.
+type FencedKey struct {
+	// Fence Fencing token of the key.
+	Fence  int64  `json:"fence"`
+	Pubkey string `json:"pubkey"`
+}
+
 // Fork defines model for Fork.
 type Fork struct {
 	At    time.Time `json:"at"`
@@ -3072,6 +3097,14 @@ type Fork struct {
 	// Known Whether the version of the answering node knows the fork.
 	Known bool   `json:"known"`
 	Name  string `json:"name"`
+}
+
+// FoundKeys defines model for FoundKeys.
+type FoundKeys struct {
+	Keys []Key `json:"keys"`
+
+	// NextCursor Absent on the last page.
+	NextCursor string `json:"nextCursor,omitempty,omitzero"`
 }
 
 // FundingAccount Each nonce from firstNonce up to, but not including, nextNonce belongs to an attempt
@@ -3477,6 +3510,32 @@ type KeyPage struct {
 
 	// NextCursor Absent on the last page.
 	NextCursor string `json:"nextCursor,omitempty,omitzero"`
+}
+
+// KeyResult The change is done unless there is a problem. The key is shown as it is afterward, unless the caller has no access to it.
+type KeyResult struct {
+	Key     Key     `json:"key,omitempty,omitzero"`
+	Problem Problem `json:"problem,omitempty,omitzero"`
+	Pubkey  string  `json:"pubkey"`
+}
+
+// KeyResults A batch is not all or nothing. Each key has its own access check and audit record. The batch
+// ends at the first key that fails, or after two seconds. Up to 15 keys after a failed one can
+// have results too, if the state did not foretell the failure. Keys without a result are
+// unchanged. Send them again, with those whose problem has the status 429 or 503. If the first
+// key has such a problem or an invalid field, the request itself fails with it.
+type KeyResults struct {
+	// Results The results of the first keys, in the order of the request.
+	Results []KeyResult `json:"results"`
+}
+
+// KeySelection The lists have 1 to 10,000 entries together.
+type KeySelection struct {
+	// Prefixes The first 4 to 12 hex digits of public keys, in lower case and without 0x.
+	Prefixes         []string    `json:"prefixes,omitempty,omitzero"`
+	Pubkeys          []string    `json:"pubkeys,omitempty,omitzero"`
+	SeedRanges       []SeedRange `json:"seedRanges,omitempty,omitzero"`
+	ValidatorIndexes []int64     `json:"validatorIndexes,omitempty,omitzero"`
 }
 
 // KeyState `resting` means that the key is quarantined.
@@ -4852,12 +4911,30 @@ type RetiredKey struct {
 	Fence int64 `json:"fence"`
 }
 
+// RetiredKeys defines model for RetiredKeys.
+type RetiredKeys struct {
+	// Keys 1 to 1,000 keys.
+	Keys []FencedKey `json:"keys"`
+}
+
 // Retirement defines model for Retirement.
 type Retirement struct {
 	// Force Retire the key even if it is held, quarantined, imported, or has a pending deposit.
 	Force bool `json:"force,omitempty,omitzero"`
 
 	// Reason Reason, stored with the key and in the audit log.
+	Reason string `json:"reason"`
+}
+
+// Retirements defines model for Retirements.
+type Retirements struct {
+	// Force As in `Retirement`.
+	Force bool `json:"force,omitempty,omitzero"`
+
+	// Pubkeys 1 to 1,000 public keys.
+	Pubkeys []string `json:"pubkeys"`
+
+	// Reason As in `Retirement`.
 	Reason string `json:"reason"`
 }
 
@@ -5007,6 +5084,12 @@ type SealedSeed struct {
 	// allocation they are `keysteward/v1/allocation-secrets`, cluster ID, namespace, pod and UID.
 	// docs/reference/http-api.md has the other uses, the plaintexts and a test vector.
 	Sealed Sealed `json:"sealed"`
+}
+
+// SeedRange A range of derivation indexes that includes both ends. Imported keys have no such index.
+type SeedRange struct {
+	First int64 `json:"first"`
+	Last  int64 `json:"last"`
 }
 
 // SeedStatus defines model for SeedStatus.
@@ -5282,6 +5365,21 @@ type StoppedKey struct {
 	WithoutChainCheck bool `json:"withoutChainCheck,omitempty,omitzero"`
 
 	// WithoutDeposit Allocate an imported key even if no deposit is found for it.
+	WithoutDeposit bool `json:"withoutDeposit,omitempty,omitzero"`
+}
+
+// StoppedKeys defines model for StoppedKeys.
+type StoppedKeys struct {
+	// Keys 1 to 1,000 keys.
+	Keys []FencedKey `json:"keys"`
+
+	// Named As in `StoppedKey`.
+	Named bool `json:"named,omitempty,omitzero"`
+
+	// WithoutChainCheck As in `StoppedKey`.
+	WithoutChainCheck bool `json:"withoutChainCheck,omitempty,omitzero"`
+
+	// WithoutDeposit As in `StoppedKey`.
 	WithoutDeposit bool `json:"withoutDeposit,omitempty,omitzero"`
 }
 
@@ -5747,6 +5845,9 @@ type ListAuditParams struct {
 	From  int64 `form:"from,omitempty" json:"from,omitempty,omitzero"`
 	Limit Limit `form:"limit,omitempty" json:"limit,omitempty,omitzero"`
 
+	// Last Begin so late that at most this many matching records remain. Omit it for the following pages.
+	Last int64 `form:"last,omitempty" json:"last,omitempty,omitzero"`
+
 	// Action Only this action, such as `key.disclose`, or all with a prefix that ends with a dot, such as `key.`.
 	Action string `form:"action,omitempty" json:"action,omitempty,omitzero"`
 
@@ -5801,6 +5902,12 @@ type RemoveMemberParamsForce string
 // ListDepositsParams defines parameters for ListDeposits.
 type ListDepositsParams struct {
 	State DepositState `form:"state,omitempty" json:"state,omitempty,omitzero"`
+
+	// Namespace Only keys that a pod in this namespace has, has reserved, or left in quarantine. The counts ignore it.
+	Namespace string `form:"namespace,omitempty" json:"namespace,omitempty,omitzero"`
+
+	// Pod The same for pods with this name.
+	Pod string `form:"pod,omitempty" json:"pod,omitempty,omitzero"`
 
 	// Pool Only those of this pool.
 	Pool string `form:"pool,omitempty" json:"pool,omitempty,omitzero"`
@@ -5874,6 +5981,12 @@ type ListKeysParams struct {
 	// ValidatorIndex Only the key with this index on the beacon chain.
 	ValidatorIndex int64 `form:"validatorIndex,omitempty" json:"validatorIndex,omitempty,omitzero"`
 
+	// Namespace Only keys that a pod in this namespace has, has reserved, or left in quarantine. The counts ignore it.
+	Namespace string `form:"namespace,omitempty" json:"namespace,omitempty,omitzero"`
+
+	// Pod The same for pods with this name.
+	Pod string `form:"pod,omitempty" json:"pod,omitempty,omitzero"`
+
 	// Pool Only those of this pool.
 	Pool string `form:"pool,omitempty" json:"pool,omitempty,omitzero"`
 
@@ -5897,6 +6010,17 @@ type ImportHistoryParams struct {
 	// Time The caller's clock in Unix seconds, to check slots and epochs by two clocks.
 	Time int64 `form:"time,omitempty" json:"time,omitempty,omitzero"`
 }
+
+// FindKeysParams defines parameters for FindKeys.
+type FindKeysParams struct {
+	// Cursor `nextCursor` of the previous page.
+	Cursor      Cursor                    `form:"cursor,omitempty" json:"cursor,omitempty,omitzero"`
+	Limit       Limit                     `form:"limit,omitempty" json:"limit,omitempty,omitzero"`
+	Consistency FindKeysParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+}
+
+// FindKeysParamsConsistency defines parameters for FindKeys.
+type FindKeysParamsConsistency string
 
 // MoveKeysParams defines parameters for MoveKeys.
 type MoveKeysParams struct {
@@ -6509,6 +6633,9 @@ type CheckKeysJSONRequestBody = KeyCheck
 // ConfirmChainJSONRequestBody defines body for ConfirmChain for application/json ContentType.
 type ConfirmChainJSONRequestBody = ChainConfirmation
 
+// ConfirmKeysStoppedJSONRequestBody defines body for ConfirmKeysStopped for application/json ContentType.
+type ConfirmKeysStoppedJSONRequestBody = StoppedKeys
+
 // EraseKeysJSONRequestBody defines body for EraseKeys for application/json ContentType.
 type EraseKeysJSONRequestBody = KeyErasure
 
@@ -6524,11 +6651,20 @@ type ImportKeysJSONRequestBody = SealedKeys
 // ImportHistoryJSONRequestBody defines body for ImportHistory for application/json ContentType.
 type ImportHistoryJSONRequestBody = SlashingProtectionFile
 
+// FindKeysJSONRequestBody defines body for FindKeys for application/json ContentType.
+type FindKeysJSONRequestBody = KeySelection
+
 // MissingDepositsJSONRequestBody defines body for MissingDeposits for application/json ContentType.
 type MissingDepositsJSONRequestBody = PublicKeys
 
 // MoveKeysJSONRequestBody defines body for MoveKeys for application/json ContentType.
 type MoveKeysJSONRequestBody = KeyMove
+
+// RetireKeysJSONRequestBody defines body for RetireKeys for application/json ContentType.
+type RetireKeysJSONRequestBody = Retirements
+
+// UnretireKeysJSONRequestBody defines body for UnretireKeys for application/json ContentType.
+type UnretireKeysJSONRequestBody = RetiredKeys
 
 // ConfirmStoppedJSONRequestBody defines body for ConfirmStopped for application/json ContentType.
 type ConfirmStoppedJSONRequestBody = StoppedKey

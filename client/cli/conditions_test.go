@@ -161,7 +161,7 @@ func TestReturningKeyWithoutAPoolNeedsOne(t *testing.T) {
 	out := t.TempDir()
 	sh.prints(t, "keys export --yes --layout teku --out "+out+" "+key)
 	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
-		if r.URL.Path != "/v1/keys" {
+		if r.URL.Path != "/v1/keys/lookup" {
 			return false
 		}
 		clienttest.Answer(w, wire.KeyPage{Keys: []wire.Key{

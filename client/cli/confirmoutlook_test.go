@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"sync/atomic"
@@ -17,26 +18,27 @@ func TestConfirmStoppedSaysWhenTheQuarantineEnds(t *testing.T) {
 	t.Parallel()
 	key := foreignKey(t, 0).PublicKey().String()
 	end := time.Date(2099, 1, 1, 0, 0, 0, 0, time.UTC)
-	listing := func(keys ...wire.Key) http.HandlerFunc {
+	listing := func(key wire.Key) http.HandlerFunc {
+		key.State = cmp.Or(key.State, wire.KeyStateResting)
 		return func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
-			_ = json.NewEncoder(w).Encode(wire.KeyPage{Keys: keys})
+			_ = json.NewEncoder(w).Encode(wire.FoundKeys{Keys: []wire.Key{key}})
 		}
 	}
 	for want, answer := range map[string]http.HandlerFunc{
 		"in quarantine until about 2099-01-01T00:00:00Z": listing(wire.Key{Pubkey: key, QuarantineEndsAt: end}),
 		"in quarantine until it ends":                    listing(wire.Key{Pubkey: key, RestsUntil: "until it ends"}),
-		"the quarantine has ended":                       listing(wire.Key{Pubkey: "0x01", QuarantineEndsAt: end}),
+		"the quarantine has ended":                       listing(wire.Key{Pubkey: key, State: wire.KeyStateFree}),
 		"cannot determine when the quarantine ends":      http.NotFound,
 	} {
 		cluster := clienttest.Start(t, 1)
 		cluster.ImportKeys(foreignKey(t, 0))
 		var confirmed atomic.Bool
 		cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
-			if r.Method == http.MethodPost {
+			if r.URL.Path == "/v1/keys/confirm-stopped" {
 				confirmed.Store(true)
 			}
-			if !confirmed.Load() || r.URL.Path != "/v1/keys" {
+			if !confirmed.Load() || r.URL.Path != "/v1/keys/lookup" {
 				return false
 			}
 			answer(w, r)

@@ -205,7 +205,7 @@ func TestInterruptedKeysImport(t *testing.T) {
 	porttest.InVirtualTime(t, func(t *testing.T) {
 		cluster := clienttest.Start(t, 1)
 		cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
-			if r.Method != http.MethodPost {
+			if r.URL.Path != "/v1/keys/import" {
 				return false
 			}
 			clienttest.Problem(w, http.StatusServiceUnavailable, "outcome-unknown", "who knows")

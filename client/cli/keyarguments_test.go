@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -35,29 +36,39 @@ func TestEveryCommandWithKeysTakesAFile(t *testing.T) {
 }
 
 // indexed returns a cluster that lists these keys, and a function that runs keys retire and returns
-// the keys that it tried to retire.
+// the keys that it tried to retire. The cluster ignores all filters, and sends every key.
 func indexed(t *testing.T, keys ...wire.Key) (shell, func(stdin string, args ...string) ([]string, said)) {
 	t.Helper()
 	cluster := clienttest.Start(t, 1)
+	var mu sync.Mutex
+	var retired []string
 	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
 		var answer any = wire.KeyPage{Keys: keys}
-		if parts := strings.Split(r.URL.Path, "/"); len(parts) > 3 {
+		switch parts := strings.Split(r.URL.Path, "/"); {
+		case r.URL.Path == "/v1/keys/retire":
+			var body wire.Retirements
+			_ = json.NewDecoder(r.Body).Decode(&body)
+			mu.Lock()
+			defer mu.Unlock()
+			retired = append(retired, body.Pubkeys...)
+			answer = wire.KeyResults{Results: kit.Each(body.Pubkeys, func(pubkey string) wire.KeyResult {
+				return wire.KeyResult{Pubkey: pubkey, Key: wire.Key{Pubkey: pubkey, State: wire.KeyStateRetired}}
+			})}
+		case len(parts) > 3 && parts[3] != "lookup":
 			answer = wire.Key{Pubkey: parts[3], State: wire.KeyStateRetired}
 		}
 		w.Header().Set("Content-Type", "application/json")
 		return json.NewEncoder(w).Encode(answer) == nil
 	}
-	return at(cluster), func(stdin string, args ...string) (retired []string, got said) {
+	return at(cluster), func(stdin string, args ...string) ([]string, said) {
 		sh := at(cluster)
 		sh.stdin = strings.NewReader(stdin)
-		before := len(cluster.Requests())
-		got = sh.run(t, slices.Concat([]string{"keys", "retire", "--reason", "x"}, args)...)
-		for _, r := range cluster.Requests()[before:] {
-			if strings.HasSuffix(r.Path, "/retire") {
-				retired = append(retired, strings.Split(r.Path, "/")[3])
-			}
-		}
-		return retired, got
+		got := sh.run(t, slices.Concat([]string{"keys", "retire", "--reason", "x"}, args)...)
+		mu.Lock()
+		defer mu.Unlock()
+		tried := retired
+		retired = nil
+		return tried, got
 	}
 }
 

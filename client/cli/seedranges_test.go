@@ -171,7 +171,7 @@ func TestRetiredKeysWithoutAPoolArePointedOut(t *testing.T) {
 	key.Pool = "(none)"
 	cluster := clienttest.Start(t, 1)
 	cluster.Intercept = func(_ int, w http.ResponseWriter, _ *http.Request) bool {
-		clienttest.Answer(w, key)
+		clienttest.Answer(w, wire.KeyResults{Results: []wire.KeyResult{{Pubkey: key.Pubkey, Key: key}}})
 		return true
 	}
 	got := at(cluster).run(t, "keys", "retire", "--reason", "x", key.Pubkey)

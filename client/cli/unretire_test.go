@@ -38,7 +38,7 @@ func TestUnretireAdvisesAnUpgradeOfOldServers(t *testing.T) {
 		if !strings.HasSuffix(r.URL.Path, "/unretire") {
 			return false
 		}
-		clienttest.Problem(w, http.StatusNotFound, "not-found", "no such path")
+		clienttest.Problem(w, http.StatusMethodNotAllowed, "method-not-allowed", "method not allowed")
 		return true
 	}
 	require.Contains(t, at(cluster).run(t, "keys", "unretire", key).err, "upgrade all members")

@@ -198,7 +198,7 @@ const (
 	// startTimeout limits how long a beacon node that hangs delays an operator's confirmation.
 	startTimeout = 3 * time.Second
 	// startCacheTTL is how long the result of IsToCome is cached. A command confirms thousands of
-	// keys with one request each.
+	// keys, and asks for each.
 	startCacheTTL = 3 * time.Second
 )
 

@@ -72,8 +72,9 @@ func (l *auditListFlags) run(ctx context.Context, cmd *cobra.Command, c *client.
 		l.filter.Key = key
 	}
 	all := AuditListing{Records: []wire.AuditRecord{}}
+	last := l.last
 	for from, more := l.from, true; more; {
-		page, err := c.AuditPage(ctx, l.filter, from)
+		page, err := c.AuditTail(ctx, l.filter, from, last)
 		if err != nil {
 			return err
 		}
@@ -84,6 +85,7 @@ func (l *auditListFlags) run(ctx context.Context, cmd *cobra.Command, c *client.
 		all.Anchor = page.Anchor
 		all.Head = page.Head
 		from = page.NextFrom
+		last = 0
 		more = page.NextFrom != 0
 	}
 	if l.Watching {

@@ -52,7 +52,7 @@ func Command(a *kit.App) *cobra.Command {
 func (l *listing) deposits(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
 	all := wire.DepositPage{Deposits: []wire.Deposit{}}
 	err := kit.ForEachPage(func(cursor string) (string, error) {
-		page, err := c.Pool(l.OnlyPool).DepositPage(ctx, wire.DepositState(l.State), cursor)
+		page, err := c.Pool(l.OnlyPool).DepositPageOfPods(ctx, l.pods(), wire.DepositState(l.State), cursor)
 		all.Deposits = append(all.Deposits, page.Deposits...)
 		all.Counts = page.Counts
 		all.Waiting = page.Waiting
@@ -85,18 +85,26 @@ func (l *listing) deposits(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	})
 }
 
+func (l *listing) pods() client.PodFilter {
+	return client.PodFilter{Namespace: l.OnlyNamespace, Pod: l.OnlyPod}
+}
+
 // depositsOfPods returns the deposits whose keys belong to the pods that --namespace and --pod
-// select.
+// select. The servers may have sent others too.
 func (l *listing) depositsOfPods(ctx context.Context, c *client.Client, all []wire.Deposit) ([]wire.Deposit, error) {
 	if l.OnlyNamespace == "" && l.OnlyPod == "" {
 		return all, nil
 	}
 	selected := make(map[string]bool)
-	for key, err := range c.Keys(ctx, "") {
-		if err != nil {
-			return nil, err
+	err := kit.ForEachPage(func(cursor string) (string, error) {
+		page, err := c.Pool(l.OnlyPool).KeyPageOfPods(ctx, l.pods(), "", cursor)
+		for _, key := range page.Keys {
+			selected[key.Pubkey] = l.HasKey(key)
 		}
-		selected[key.Pubkey] = l.HasKey(key)
+		return page.NextCursor, err
+	})
+	if err != nil {
+		return nil, err
 	}
 	return slices.DeleteFunc(all, func(d wire.Deposit) bool { return !selected[d.Pubkey] }), nil
 }

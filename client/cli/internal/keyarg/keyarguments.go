@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -86,14 +85,17 @@ type keyLookup struct {
 	use Use
 
 	client *client.Client
-	// keys contains the result of candidates, sorted by public key.
+	// keys has every key that the names of the last load can stand for, sorted by public key. It may
+	// have others.
 	keys []wire.Key
 	// byIndex maps a validator index to positions in keys.
 	byIndex map[string][]int
 	// derived maps a derivation index to its public key.
 	derived map[string]string
-	// seed is nil until a name needs it.
+	// seed has the keys of the ranges that loadSeed was last given.
 	seed *seedKeys
+	// all has all keys, if the servers cannot select any.
+	all []wire.Key
 }
 
 func (l *keyLookup) close() {
@@ -105,7 +107,15 @@ func (l *keyLookup) close() {
 func (l *keyLookup) resolveAll(names []keyName) ([]string, error) {
 	keys := []string{}
 	seen := map[string]bool{}
-	for _, name := range names {
+	if err := l.loadSeed(names); err != nil {
+		return nil, err
+	}
+	for i, name := range names {
+		if i%namesPerLoad == 0 {
+			if err := l.load(names[i:min(i+namesPerLoad, len(names))]); err != nil {
+				return nil, err
+			}
+		}
 		if err := l.cmd.Context().Err(); err != nil {
 			return nil, fmt.Errorf("look up the keys: %w", err)
 		}
@@ -134,9 +144,6 @@ func (l *keyLookup) resolveSeveral(name keyName) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := l.loadSeed(); err != nil {
-		return nil, err
-	}
 	return l.seed.take(r)
 }
 
@@ -150,11 +157,23 @@ func (l *keyLookup) resolveFlag(name string) error {
 	if len(names) > 1 {
 		return kit.Usagef("--%s takes one public key, got %d", name, len(names))
 	}
-	key, err := l.resolveOne(names[0])
+	key, err := l.resolveAlone(names[0])
 	if err != nil {
 		return err
 	}
 	return l.cmd.Flags().Set(name, key)
+}
+
+// resolveAlone resolves a name that is not part of a list.
+func (l *keyLookup) resolveAlone(name keyName) (string, error) {
+	names := []keyName{name}
+	if err := l.loadSeed(names); err != nil {
+		return "", err
+	}
+	if err := l.load(names); err != nil {
+		return "", err
+	}
+	return l.resolveOne(name)
 }
 
 func (l *keyLookup) resolveOne(name keyName) (string, error) {
@@ -164,35 +183,20 @@ func (l *keyLookup) resolveOne(name keyName) (string, error) {
 	if name.kind == seedName {
 		return l.resolveSeedIndex(name.text)
 	}
-	if err := l.connect(); err != nil {
-		return "", err
-	}
-	ctx := l.cmd.Context()
 	if name.isIndex() {
-		key, err := l.resolveValidatorIndex(ctx, name.text)
+		key, err := l.resolveValidatorIndex(name.text)
 		mayBeAbbreviation := l.use == Shown && shortKey.MatchString(name.text)
 		if !errors.Is(err, errNoIndex) || !mayBeAbbreviation || len(l.beginningWith(name.text)) == 0 {
 			return key, err
 		}
 	}
-	return keyOfAbbreviation(ctx, l.client, name.text)
+	return l.resolveAbbreviation(name.text)
 }
 
 func (l *keyLookup) connect() (err error) {
 	if l.client == nil {
 		l.client, err = kit.ConnectionOf(l.cmd).Open(l.cmd, l.app)
 	}
-	return err
-}
-
-func (l *keyLookup) loadSeed() (err error) {
-	if l.seed != nil {
-		return nil
-	}
-	if err := l.connect(); err != nil {
-		return err
-	}
-	l.seed, err = loadSeedKeys(l.cmd.Context(), l.client)
 	return err
 }
 
@@ -207,9 +211,6 @@ func (l *keyLookup) resolveSeedIndex(text string) (string, error) {
 		return "", kit.Usagef("%s takes one public key here, but %s names %d",
 			kit.CommandPath(l.cmd), text, r.last-r.first+1)
 	}
-	if err := l.loadSeed(); err != nil {
-		return "", err
-	}
 	at, _, err := l.seed.positions(r)
 	if err != nil {
 		return "", err
@@ -223,11 +224,8 @@ var errNoIndex = errors.New("no key of the cluster has the validator index")
 // ambiguous: 1234 could also be the first digits of another public key (see "keys show"), or
 // another key's derivation index (see "keys list"). In that case resolveValidatorIndex fails, and
 // the user must write "index:1234".
-func (l *keyLookup) resolveValidatorIndex(ctx context.Context, text string) (string, error) {
+func (l *keyLookup) resolveValidatorIndex(text string) (string, error) {
 	number, explicit := strings.CutPrefix(text, "index:")
-	if err := l.load(ctx, number); err != nil {
-		return "", fmt.Errorf("look up validator indexes: %w", err)
-	}
 	positions := l.byIndex[number]
 	if len(positions) == 0 {
 		return "", fmt.Errorf("%w %s: if you mean the seed index (INDEX in keysteward keys list), write %s%[2]s. "+
@@ -280,64 +278,6 @@ func (l *keyLookup) beginningWith(digits string) []wire.Key {
 	return l.keys[place("0x"+digits):place("0x"+digits+"g")]
 }
 
-func (l *keyLookup) load(ctx context.Context, number string) (err error) {
-	if l.byIndex != nil {
-		return nil
-	}
-	l.keys, err = l.candidates(ctx, number)
-	if err != nil {
-		return err
-	}
-	l.byIndex = map[string][]int{}
-	l.derived = map[string]string{}
-	for i, key := range l.keys {
-		if key.ValidatorIndex != nil {
-			index := strconv.FormatInt(*key.ValidatorIndex, 10)
-			l.byIndex[index] = append(l.byIndex[index], i)
-		}
-		if key.Path != "" {
-			l.derived[strconv.FormatInt(key.Index, 10)] = key.Pubkey
-		}
-	}
-	return nil
-}
-
-// candidates returns the keys among which a number is looked up, which are normally all keys. A
-// command that shows one key fetches only the keys that match the number, unless the servers cannot
-// filter by validator index.
-func (l *keyLookup) candidates(ctx context.Context, number string) (keys []wire.Key, _ error) {
-	if l.use == Shown {
-		matches, err := keysMatchingNumber(ctx, l.client, number)
-		if p, refused := errors.AsType[*client.Problem](err); !refused || p.Field != "validatorIndex" {
-			return matches, err
-		}
-	}
-	for key, err := range l.client.Keys(ctx, "") {
-		if err != nil {
-			return nil, err
-		}
-		keys = append(keys, key)
-	}
-	return keys, nil
-}
-
-// keysMatchingNumber returns the keys that have the number as their validator index or their first
-// digits, sorted by public key.
-func keysMatchingNumber(ctx context.Context, c *client.Client, number string) ([]wire.Key, error) {
-	index, err := strconv.ParseUint(number, 10, 64)
-	if err != nil {
-		return nil, err
-	}
-	keys, err := c.KeysWithValidatorIndex(ctx, index)
-	if err != nil || !shortKey.MatchString(number) {
-		return keys, err
-	}
-	similar, _, err := keysWithPrefix(ctx, c, number)
-	keys = append(keys, similar...)
-	slices.SortFunc(keys, func(a, b wire.Key) int { return strings.Compare(a.Pubkey, b.Pubkey) })
-	return slices.CompactFunc(keys, func(a, b wire.Key) bool { return a.Pubkey == b.Pubkey }), err
-}
-
 // PublicKeys parses the arguments that Take gives a command.
 func PublicKeys(args []string) (keys []validator.PublicKey, err error) {
 	keys = make([]validator.PublicKey, len(args))
@@ -361,16 +301,10 @@ func OfFlag(cmd *cobra.Command, c *client.Client, flag string) (string, error) {
 		return "", kit.Usagef("--%s takes one public key, got %d", flag, len(names))
 	}
 	lookup := &keyLookup{cmd: cmd, client: c, use: Shown}
-	return lookup.resolveOne(names[0])
+	return lookup.resolveAlone(names[0])
 }
 
-const (
-	publicKeyDigits = 96
-	// cursorDigits is the maximum number of typed digits that are sent to the servers. That many
-	// digits are enough to identify a key. Further digits are not sent, because the text could be a
-	// secret key that was pasted by mistake.
-	cursorDigits = 12
-)
+const publicKeyDigits = 96
 
 // shortKey matches a public key in the abbreviated form that tables and the web page show.
 var shortKey = regexp.MustCompile(`^(?:0x)?([0-9a-f]{4,95})(?:(?:…|\.\.\.)([0-9a-f]*))?$`)
@@ -393,22 +327,20 @@ func (u Use) allowsAbbreviation(word string) bool {
 func keysWithPrefix(ctx context.Context, c *client.Client, digits string) (keys []wire.Key, more bool, err error) {
 	// Pad the prefix with zeros to get a cursor, which is the public key after which the page
 	// begins.
-	from := digits[:min(len(digits), cursorDigits)]
+	from := digits[:min(len(digits), wire.MaxPrefixDigits)]
 	page, err := c.KeyPage(ctx, "", "0x"+from+strings.Repeat("0", publicKeyDigits-len(from)))
 	keys = slices.DeleteFunc(page.Keys, func(key wire.Key) bool { return !strings.HasPrefix(key.Pubkey, "0x"+digits) })
 	return keys, page.NextCursor != "" && len(keys) == len(page.Keys), err
 }
 
-// keyOfAbbreviation returns the one public key that the abbreviation text stands for. text must
+// resolveAbbreviation returns the one public key that the abbreviation text stands for. text must
 // match shortKey.
-func keyOfAbbreviation(ctx context.Context, c *client.Client, text string) (string, error) {
+func (l *keyLookup) resolveAbbreviation(text string) (string, error) {
 	parts := shortKey.FindStringSubmatch(text)
-	keys, more, err := keysWithPrefix(ctx, c, parts[1])
+	keys := slices.Clone(l.beginningWith(parts[1]))
 	keys = slices.DeleteFunc(keys, func(key wire.Key) bool { return !strings.HasSuffix(key.Pubkey, parts[2]) })
 	switch {
-	case err != nil:
-		return "", err
-	case more || len(keys) > 1:
+	case len(keys) > 1:
 		return "", fmt.Errorf("several public keys begin with %s: give more digits", text)
 	case len(keys) == 0:
 		return "", fmt.Errorf("no public key matches %s: see keysteward keys list",

@@ -17,7 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/textfile"
@@ -463,7 +463,7 @@ type seedKey struct {
 	pubkey string
 }
 
-// seedKeys are the cluster's keys that derive from its seed, ordered by index.
+// seedKeys are keys that derive from the cluster's seed, ordered by index.
 type seedKeys struct {
 	keys []seedKey
 	// skipTo maps the position of each key that take has returned to a later position. All keys
@@ -472,19 +472,17 @@ type seedKeys struct {
 	skipTo map[int]int
 }
 
-func loadSeedKeys(ctx context.Context, c *client.Client) (*seedKeys, error) {
+// newSeedKeys takes the derived keys from a list without duplicates.
+func newSeedKeys(keys []wire.Key) *seedKeys {
 	s := &seedKeys{skipTo: make(map[int]int)}
-	for key, err := range c.Keys(ctx, "") {
-		if err != nil {
-			return nil, fmt.Errorf("look up seed indexes: %w", err)
-		}
+	for _, key := range keys {
 		if key.Path != "" {
 			//nolint:gosec // not negative
 			s.keys = append(s.keys, seedKey{index: uint64(key.Index), pubkey: key.Pubkey})
 		}
 	}
 	slices.SortFunc(s.keys, func(a, b seedKey) int { return cmp.Compare(a.index, b.index) })
-	return s, nil
+	return s
 }
 
 // positions returns the bounds for which s.keys[from:to] are the keys of a range. It fails unless

@@ -8,6 +8,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/keyarg"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
 
@@ -53,15 +54,16 @@ func describeQuarantine(
 
 // stillQuarantined reads the keys again, and returns those that are in quarantine.
 func stillQuarantined(ctx context.Context, c *client.Client, keys []wire.Key) (waiting []wire.Key, err error) {
-	wanted := make(map[string]bool, len(keys))
-	for _, key := range keys {
-		wanted[key.Pubkey] = true
+	pubkeys, err := keyarg.PublicKeys(kit.Each(keys, func(k wire.Key) string { return k.Pubkey }))
+	if err != nil {
+		return nil, err
 	}
-	for key, err := range c.Keys(ctx, wire.KeyStateResting) {
-		if err != nil {
-			return nil, err
-		}
-		if wanted[key.Pubkey] && key.Holder.Pod == "" {
+	current, err := c.KeysOf(ctx, pubkeys)
+	if err != nil {
+		return nil, err
+	}
+	for _, key := range current {
+		if key.State == wire.KeyStateResting && key.Holder.Pod == "" {
 			waiting = append(waiting, key)
 		}
 	}

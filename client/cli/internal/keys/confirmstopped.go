@@ -4,17 +4,14 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/keyarg"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
-	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/format"
 )
 
@@ -29,10 +26,6 @@ type confirmStoppedFlags struct {
 	// and its deposit was found on the chain.
 	namedBeforeGenesis bool
 }
-
-// parallelRequests is the number of confirmations that are sent at once. The leader can write them
-// to its log together.
-const parallelRequests = 16
 
 func confirmStoppedCommand(a *kit.App) *cobra.Command {
 	f := &confirmStoppedFlags{}
@@ -180,57 +173,37 @@ func (f *confirmStoppedFlags) keys(ctx context.Context, c *client.Client, args [
 	if err != nil {
 		return nil, err
 	}
-	for _, pubkey := range wanted {
-		key, err := c.Key(ctx, pubkey)
-		if err != nil {
-			return nil, err
-		}
+	keys, err = c.KeysOf(ctx, wanted)
+	for _, key := range keys {
 		switch {
 		case !key.Imported && !key.Returned && !kit.HasFoundDeposit(key):
-			return nil, fmt.Errorf("key %s was neither imported nor adopted", pubkey)
+			return nil, fmt.Errorf("key %s was neither imported nor adopted", key.Pubkey)
 		case key.Holder.Pod != "":
 			return nil, fmt.Errorf("key %s is %s and belongs to pod %s: see keysteward release --confirm-stopped",
-				pubkey, key.State, kit.HolderOf(key))
+				key.Pubkey, key.State, kit.HolderOf(key))
 		}
-		keys = append(keys, key)
 	}
-	return keys, nil
+	return keys, err
 }
 
-// confirmAll confirms the keys in parallel. It returns how many were confirmed, even if it also
-// returns an error.
+// confirmAll returns how many keys it has confirmed, even if it also returns an error.
 func (f *confirmStoppedFlags) confirmAll(
 	ctx context.Context, c *client.Client, keys []wire.Key, progress func(done int),
 ) (int, error) {
-	var mu sync.Mutex
-	done := 0
-	work, ctx := errgroup.WithContext(ctx)
-	work.SetLimit(parallelRequests)
-	for _, key := range keys {
-		work.Go(func() error {
-			pubkey, err := validator.ParsePublicKey(key.Pubkey)
-			if err != nil {
-				return fmt.Errorf("%w: %w", client.ErrAnswer, err)
-			}
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			stopped := wire.StoppedKey{
-				Fence:             key.Fence,
-				WithoutDeposit:    f.withoutDeposit,
-				WithoutChainCheck: f.withoutChainCheck,
-				Named:             f.namedBeforeGenesis,
-			}
-			if err := c.ConfirmStoppedWith(ctx, pubkey, stopped); err != nil {
-				return err
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			done++
-			progress(done)
-			return nil
-		})
+	stopped := wire.StoppedKeys{
+		Keys:              kit.Each(keys, withFence),
+		WithoutDeposit:    f.withoutDeposit,
+		WithoutChainCheck: f.withoutChainCheck,
+		Named:             f.namedBeforeGenesis,
 	}
-	err := work.Wait()
+	done := 0
+	err := c.ConfirmKeysStopped(ctx, stopped, func(wire.Key) {
+		done++
+		progress(done)
+	})
 	return done, err
+}
+
+func withFence(key wire.Key) wire.FencedKey {
+	return wire.FencedKey{Pubkey: key.Pubkey, Fence: key.Fence}
 }

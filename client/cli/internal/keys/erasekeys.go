@@ -105,13 +105,11 @@ func (f *eraseFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Clie
 func (f *eraseFlags) confirm(
 	ctx context.Context, cmd *cobra.Command, c *client.Client, pubkeys []validator.PublicKey,
 ) (openedExports []string, _ error) {
-	var keys []wire.Key
-	for _, pubkey := range pubkeys {
-		key, err := c.Key(ctx, pubkey)
-		if err != nil {
-			return nil, err
-		}
-		keys = append(keys, key)
+	keys, err := c.KeysOf(ctx, pubkeys)
+	if err != nil {
+		return nil, err
+	}
+	for _, key := range keys {
 		if f.opened && key.RetiredReason == "exported" && !slices.Contains(openedExports, key.RetiredDetail) {
 			openedExports = append(openedExports, key.RetiredDetail)
 		}

@@ -68,9 +68,10 @@ func (l *keyListing) keys(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	if err != nil {
 		return err
 	}
+	ofPods := client.PodFilter{Namespace: l.OnlyNamespace, Pod: l.OnlyPod}
 	all := wire.KeyPage{Keys: []wire.Key{}}
 	err = kit.ForEachPage(func(cursor string) (string, error) {
-		page, err := c.Pool(l.OnlyPool).KeyPage(ctx, wire.KeyState(l.State), cursor)
+		page, err := c.Pool(l.OnlyPool).KeyPageOfPods(ctx, ofPods, wire.KeyState(l.State), cursor)
 		page.Keys = slices.DeleteFunc(page.Keys, func(key wire.Key) bool {
 			return !l.HasKey(key) || !hasCredentials(key)
 		})

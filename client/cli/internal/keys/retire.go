@@ -86,14 +86,12 @@ func (f *retireFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	if _, err := keycheck.Warn(ctx, cmd, c, check, f.force); err != nil {
 		return fmt.Errorf("%w; nothing was retired", err)
 	}
-	for i, key := range keys {
-		err := f.retire(ctx, cmd, c, key)
-		if err != nil && len(keys) > 1 {
-			return fmt.Errorf("%d of %d keys retired: %w", i, len(keys), err)
-		}
-		if err != nil {
-			return err
-		}
+	err = f.retire(ctx, cmd, c, check.Pubkeys)
+	if err != nil && len(keys) > 1 {
+		return fmt.Errorf("%d of %d keys retired: %w", len(f.retired), len(keys), err)
+	}
+	if err != nil {
+		return err
 	}
 	if slices.ContainsFunc(f.retired, func(key wire.Key) bool { return key.Pool == kit.NoPool }) {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning: retired keys still need a pool, and until they have one, "+
@@ -102,20 +100,16 @@ func (f *retireFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	return nil
 }
 
-func (f *retireFlags) retire(
-	ctx context.Context, cmd *cobra.Command, c *client.Client, pubkey validator.PublicKey,
-) error {
-	key, err := c.RetireKey(ctx, pubkey, f.reason, f.force)
+func (f *retireFlags) retire(ctx context.Context, cmd *cobra.Command, c *client.Client, pubkeys []string) error {
+	err := c.RetireKeys(ctx, wire.Retirements{Pubkeys: pubkeys, Reason: f.reason, Force: f.force}, func(key wire.Key) {
+		f.retired = append(f.retired, key)
+		f.Done(cmd, kit.Fields{"retired": f.retired}, "%s is retired (%s)",
+			key.Pubkey, retirementText(key.RetiredReason, key.RetiredDetail))
+	})
 	if client.IsType(err, client.TypeKeyInUse) || client.IsType(err, client.TypeOnlyCopy) {
 		return fmt.Errorf("%w; see --help for the effects of --force", err)
 	}
-	if err != nil {
-		return err
-	}
-	f.retired = append(f.retired, key)
-	f.Done(cmd, kit.Fields{"retired": f.retired}, "%s is retired (%s)",
-		key.Pubkey, retirementText(key.RetiredReason, key.RetiredDetail))
-	return nil
+	return err
 }
 
 // retirementText returns one line that says why a key was retired. The line is empty if the key is

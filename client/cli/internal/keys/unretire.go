@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -63,37 +64,25 @@ func (f *unretireFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 	if _, err := keycheck.Warn(ctx, cmd, c, check, false); err != nil {
 		return fmt.Errorf("%w; nothing was changed", err)
 	}
-	for i, key := range keys {
-		err := f.unretire(ctx, cmd, c, key)
-		if err != nil && len(keys) > 1 {
-			return fmt.Errorf("%d of %d keys done: %w", i, len(keys), err)
-		}
-		if err != nil {
-			return err
-		}
+	err = f.unretire(ctx, cmd, c, keys)
+	if err != nil && len(keys) > 1 {
+		return fmt.Errorf("%d of %d keys done: %w", len(f.keys), len(keys), err)
 	}
-	return nil
+	return err
 }
 
+// unretire stops at the first key that is unknown or refused.
 func (f *unretireFlags) unretire(
-	ctx context.Context, cmd *cobra.Command, c *client.Client, pubkey validator.PublicKey,
+	ctx context.Context, cmd *cobra.Command, c *client.Client, pubkeys []validator.PublicKey,
 ) error {
-	was, err := c.Key(ctx, pubkey)
-	if err != nil {
-		return err
-	}
-	key, err := c.UnretireKey(ctx, pubkey, was.Fence)
-	if client.IsType(err, client.TypeNotFound) { // The key exists, so the route does not.
-		return fmt.Errorf("%w: servers of 0.11.0 cannot undo a retirement: upgrade all members", err)
-	}
-	if err != nil {
-		return err
-	}
-	f.keys = append(f.keys, key)
-	outcome := "is not retired"
-	if key.RestsUntil != "" {
-		outcome = "is in quarantine " + key.RestsUntil
-	}
-	f.Done(cmd, kit.Fields{"keys": f.keys}, "%s %s", key.Pubkey, outcome)
-	return nil
+	found, lookupErr := c.KeysOf(ctx, pubkeys)
+	err := c.UnretireKeys(ctx, kit.Each(found, withFence), func(key wire.Key) {
+		f.keys = append(f.keys, key)
+		outcome := "is not retired"
+		if key.RestsUntil != "" {
+			outcome = "is in quarantine " + key.RestsUntil
+		}
+		f.Done(cmd, kit.Fields{"keys": f.keys}, "%s %s", key.Pubkey, outcome)
+	})
+	return cmp.Or(err, lookupErr)
 }

@@ -138,15 +138,14 @@ func (f *exportKeysFlags) confirm(cmd *cobra.Command, c *client.Client, keys []v
 	if f.yes {
 		return f.warn(cmd, c, keys)
 	}
-	ctx := cmd.Context()
+	found, err := c.KeysOf(cmd.Context(), keys)
+	if err != nil {
+		return err
+	}
 	g := kit.NewGrid(cmd.ErrOrStderr())
 	g.Header("PUBLIC KEY", "STATE", "HOLDER", "VALIDATOR")
 	var pauses []wire.Pause
-	for _, pubkey := range keys {
-		key, err := c.Key(ctx, pubkey)
-		if err != nil {
-			return err
-		}
+	for _, key := range found {
 		g.Row(key.Pubkey, key.State, kit.HolderOf(key), key.ValidatorStatus)
 		if key.Pause.Scope != "" && !slices.Contains(pauses, key.Pause) {
 			pauses = append(pauses, key.Pause)

@@ -100,14 +100,16 @@ func (f *importFlags) run(cmd *cobra.Command, a *kit.App, path string) (err erro
 		return err
 	}
 	defer r.client.Close()
-	known, err := r.knownKeys(ctx)
-	if err != nil {
+	if err := r.checkAccess(ctx); err != nil {
+		return err
+	}
+	r.importRows = newImportRows(files, r.client)
+	if err := r.lookUp(ctx, r.statedKeys(files)); err != nil {
 		return err
 	}
 	if err := r.checkChain(ctx); err != nil {
 		return err
 	}
-	r.importRows = newImportRows(files, known)
 	err = r.importAll(ctx, files)
 	r.meter.Close()
 	report := newImportReport(r.rows, r.histories.files)

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -28,8 +30,12 @@ type knownKey struct {
 // importRows collects the report of an import: one row for each key, and one for each file without
 // a key. "keys check" uses it too, with no known keys.
 type importRows struct {
-	rows  []importRow
+	rows []importRow
+	// cluster is nil for "keys check".
+	cluster *client.Client
+	// known has what the cluster had before the import, of the keys in asked.
 	known map[validator.PublicKey]knownKey
+	asked map[validator.PublicKey]bool
 	// firstRow maps a key to the row of its first usable keystore.
 	firstRow map[validator.PublicKey]int
 	// claims counts, for each public key, the keystores that claim to contain it.
@@ -53,10 +59,12 @@ type batchKey struct {
 	row    int
 }
 
-func newImportRows(files keystore.Inventory, known map[validator.PublicKey]knownKey) *importRows {
+func newImportRows(files keystore.Inventory, cluster *client.Client) *importRows {
 	r := &importRows{
 		rows:        make([]importRow, 0, len(files.Found)+len(files.Skipped)),
-		known:       known,
+		cluster:     cluster,
+		known:       map[validator.PublicKey]knownKey{},
+		asked:       map[validator.PublicKey]bool{},
 		firstRow:    map[validator.PublicKey]int{},
 		claims:      map[validator.PublicKey]int{},
 		refusedKeys: map[int]validator.PublicKey{},
@@ -68,6 +76,49 @@ func newImportRows(files keystore.Inventory, known map[validator.PublicKey]known
 	return r
 }
 
+// lookUp adds to the known keys. It asks for no key twice, because the import may have stored it
+// since.
+func (r *importRows) lookUp(ctx context.Context, pubkeys []validator.PublicKey) error {
+	var wanted []validator.PublicKey
+	for _, pubkey := range pubkeys {
+		if r.cluster != nil && !r.asked[pubkey] && pubkey != (validator.PublicKey{}) {
+			r.asked[pubkey] = true
+			wanted = append(wanted, pubkey)
+		}
+	}
+	if len(wanted) == 0 {
+		return nil
+	}
+	found, err := r.cluster.KnownKeys(ctx, wanted)
+	for pubkey, key := range found {
+		r.known[pubkey] = knownKey{
+			state:         key.State,
+			retiredReason: key.RetiredReason,
+			imported:      key.Imported,
+			reimportable:  key.Reimportable,
+			noDeposit:     key.NoDeposit,
+			pool:          key.Pool,
+		}
+	}
+	return err
+}
+
+// lookUpOpened looks up the keys that only decryption has revealed, such as those of a wallet. After
+// a failure it zeroes the secrets.
+func (r *importRows) lookUpOpened(ctx context.Context, opened []keystore.Opened) error {
+	var keys []batchKey
+	for _, one := range opened {
+		for _, entry := range one.Keys {
+			keys = append(keys, batchKey{public: entry.PublicKey, secret: entry.Secret})
+		}
+	}
+	err := r.lookUp(ctx, kit.Each(keys, func(key batchKey) validator.PublicKey { return key.public }))
+	if err != nil {
+		zeroBatch(keys)
+	}
+	return err
+}
+
 // open adds a row to the report for each keystore of a batch. It decrypts the keystores whose keys
 // the cluster does not have yet. The caller must zero the secrets.
 func (r *importRows) open(
@@ -76,6 +127,9 @@ func (r *importRows) open(
 	opened, err := r.opener.OpenAll(ctx, slices.DeleteFunc(slices.Clone(batch), r.isKnown),
 		password, keystore.Options{Progress: progress})
 	if err != nil {
+		return nil, err
+	}
+	if err := r.lookUpOpened(ctx, opened); err != nil {
 		return nil, err
 	}
 	progress(len(batch))

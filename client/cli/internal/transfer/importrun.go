@@ -3,7 +3,6 @@ package transfer
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -32,37 +31,26 @@ type importRun struct {
 	sent, stored int
 }
 
-// knownKeys returns all keys of the cluster. It first checks that the leader accepts keys from this
-// caller, so that a refusal comes before the slow decryption.
-func (r *importRun) knownKeys(ctx context.Context) (map[validator.PublicKey]knownKey, error) {
-	if _, err := r.client.Seed(ctx); err != nil {
-		return nil, err
+// checkAccess checks that the leader accepts keys from this caller, and that the pool exists, so
+// that a refusal comes before the slow decryption.
+func (r *importRun) checkAccess(ctx context.Context) error {
+	if _, err := r.client.Seed(ctx); err != nil || r.flags.pool == "" {
+		return err
 	}
-	// Check the pool now, so that a wrong name is reported before anything is decrypted.
-	if pool := r.flags.pool; pool != "" {
-		if _, err := r.client.Pool(pool).Get(ctx); err != nil {
-			return nil, err
-		}
+	_, err := r.client.Pool(r.flags.pool).Get(ctx)
+	return err
+}
+
+// statedKeys returns the public keys that the files and the slashing protection name.
+func (r *importRun) statedKeys(files keystore.Inventory) []validator.PublicKey {
+	keys := slices.Collect(maps.Keys(r.histories.byKey))
+	for _, one := range files.Found {
+		keys = append(keys, one.PublicKey)
 	}
-	known := map[validator.PublicKey]knownKey{}
-	for key, err := range r.client.Keys(ctx, "") {
-		if err != nil {
-			return nil, err
-		}
-		public, err := validator.ParsePublicKey(key.Pubkey)
-		if err != nil {
-			return nil, errors.Join(client.ErrAnswer, err)
-		}
-		known[public] = knownKey{
-			state:         key.State,
-			retiredReason: key.RetiredReason,
-			imported:      key.Imported,
-			reimportable:  key.Reimportable,
-			noDeposit:     key.NoDeposit,
-			pool:          key.Pool,
-		}
+	for _, one := range files.Skipped {
+		keys = append(keys, one.PublicKey)
 	}
-	return known, nil
+	return keys
 }
 
 // importAll imports all files in batches. Afterwards the report has a row for every file, even if
