@@ -7207,7 +7207,8 @@ components:
         detail: {type: string}
         by: {type: string, description: "Name of the caller or controller, or `leader` and the name of that member."}
         credential: {type: string, description: "How the caller authenticated, such as `token 1f0c35a2b4d68e97`, because several credentials can have one name. Only callers who may read audit records get the IDs of other credentials than stored tokens. Absent for pods and controllers, and before 0.11.0."}
-        refused: {type: string, description: "Code of the refusal; absent for a change."}
+        refused: {type: string, description: "Code of the refusal; absent if the request was accepted."}
+        unchanged: {type: boolean, description: "The event changed nothing: it records a refusal, a download or a backup. A controller need not reconcile after it. Absent for a change, and before 0.12.0."}
     EventList:
       type: object
       additionalProperties: false

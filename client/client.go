@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -35,6 +36,8 @@ type Client struct {
 	members []*url.URL
 	// leader is the server that gave the last successful answer. It is nil after a failure.
 	leader *url.URL
+	// askLast has the origins that have not answered since they were silent, the latest one last.
+	askLast []string
 	// forwardUntil is when the client stops asking followers to forward its requests.
 	forwardUntil time.Time
 	// clusterID is the cluster's ID, once it is known.
@@ -89,8 +92,25 @@ func (c Config) Open() (servers []*url.URL, _ Transport, err error) {
 	if err == nil {
 		servers, err = c.parseServers()
 	}
-	return servers, transport, err
+	if err != nil || c.WrapTransport == nil {
+		return servers, transport, err
+	}
+	wrapper := c.WrapTransport(transport)
+	if wrapper == nil {
+		return nil, nil, errors.New("the function WrapTransport returned nil: return a transport that calls next")
+	}
+	return servers, wrappedTransport{wrapper, transport}, nil
 }
+
+// wrappedTransport closes the connections of the inner transport, because few wrappers pass that
+// call on.
+type wrappedTransport struct {
+	http.RoundTripper
+
+	inner Transport
+}
+
+func (w wrappedTransport) CloseIdleConnections() { w.inner.CloseIdleConnections() }
 
 func (c Config) parseServers() (servers []*url.URL, err error) {
 	if len(c.Servers) == 0 {
@@ -108,7 +128,7 @@ func (c Config) parseServers() (servers []*url.URL, err error) {
 
 // Connect checks a configuration and returns its servers and a transport for short-lived use.
 // Unlike the transport from [Config.Open], it does not reload its CAs or replace its connections
-// when files change.
+// when files change, and [Config.WrapTransport] is not applied to it.
 func (c Config) Connect() ([]*url.URL, *http.Transport, error) {
 	c = c.withDefaults()
 	servers, err := c.parseServers()
@@ -117,6 +137,9 @@ func (c Config) Connect() ([]*url.URL, *http.Transport, error) {
 	}
 	if c.Token != "" && c.TokenFile != "" {
 		return nil, nil, fmt.Errorf("%w: both a token and a token file are given", ErrToken)
+	}
+	if c.TokenFunc != nil && (c.Token != "" || c.TokenFile != "") {
+		return nil, nil, fmt.Errorf("%w: TokenFunc is given together with Token or TokenFile: set only one", ErrToken)
 	}
 	if err := c.Token.check(); err != nil {
 		return nil, nil, err

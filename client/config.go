@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"net/http"
 	"net/url"
 	"time"
 )
@@ -13,11 +14,15 @@ type Config struct {
 	// Servers are the base URLs of some members, such as https://node-1:8200. The client learns the
 	// other members from them. Plain http is accepted for loopback addresses only.
 	Servers []string
-	// Token is the bearer token. At most one of Token and TokenFile is set.
+	// Token is the bearer token. At most one of Token, TokenFile and TokenFunc is set.
 	Token Token
 	// TokenFile is the path of a file with the bearer token. The file is read for every request,
 	// because Kubernetes replaces projected tokens while the process runs.
 	TokenFile string
+	// TokenFunc returns the bearer token. It is called for every request, also concurrently, so it
+	// should cache the token. Its context ends after RequestTimeout at the latest. An error ends the
+	// call, whose error then wraps both it and ErrToken.
+	TokenFunc func(ctx context.Context) (Token, error)
 	// CAFile is the path of a file with the PEM certificates of the members' CAs. The file is read
 	// again when it changes. By default, the system's CAs are used.
 	CAFile string
@@ -38,13 +43,17 @@ type Config struct {
 	// also connects directly. By default the client uses no proxy, and ignores the proxy settings
 	// of the environment.
 	Proxy func(server *url.URL) (*url.URL, error)
+	// WrapTransport wraps the client's transport, for example to trace or count requests. It is
+	// called once. The wrapper sees every attempt, with its token. It must pass the request and its
+	// context on to next, and must neither repeat a request nor follow a redirect.
+	WrapTransport func(next http.RoundTripper) http.RoundTripper
 	// DialTimeout is the timeout for the TCP connection, and again for the TLS handshake. The
 	// default is 3 s.
 	DialTimeout time.Duration
 	// RequestTimeout is the timeout of one request to one server. The default is 10 s. A
 	// long-polling request gets its wait time in addition. If a request is safe to repeat, the
 	// client first gives each server only 2 s to answer, and allows the full timeout on later
-	// attempts.
+	// attempts. Later calls ask a server that was silent last.
 	RequestTimeout time.Duration
 	// RetryFor bounds a call with all its attempts. The default is 30 s. If it is negative, only
 	// the context ends the call.
@@ -60,7 +69,8 @@ type Config struct {
 	Logger *slog.Logger
 	// Trouble is an optional callback that receives the reasons why a call is delayed. It is called
 	// when a server does not answer for 2 s. It also gets the joined errors after each round of
-	// attempts in which all servers failed. It must be safe for concurrent use if calls run
+	// attempts in which all servers failed. [Client.Follow] also reports a server that it leaves
+	// because it is silent or has no leader. Trouble must be safe for concurrent use if calls run
 	// concurrently.
 	Trouble func(error)
 	// Clock defaults to the system clock.

@@ -23,6 +23,8 @@
 //	cloud := client.KubeconfigOptions{Project: "shop", Cloud: "web"}
 //	kubeconfig, err := c.AwaitKubeconfig(ctx, cloud, nil)
 //
+// [Client.Follow] tells a controller when to read the state again.
+//
 // A server's refusal is a [Problem]: use [IsType] to test its type. The types of requests and
 // answers are in package [wire].
 //

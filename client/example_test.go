@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"k8s.io/client-go/tools/clientcmd"
@@ -121,6 +122,49 @@ func ExampleClient_AwaitKubeconfig() {
 	// Output: alice@eu
 }
 
+// A controller reads the assignments again after each change, and is idle otherwise.
+func ExampleClient_Follow() {
+	c, stop := connectToExampleCluster()
+	defer stop()
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	reconcile := func(list wire.Assignments) {
+		fmt.Println(len(list.Assignments), "pods have keys")
+		cancel()
+	}
+
+	due := make(chan struct{}, 1)
+	wake := func() {
+		select {
+		case due <- struct{}{}:
+		default:
+		}
+	}
+	ended := make(chan error, 1)
+	go func() {
+		ended <- c.Follow(ctx, func(e wire.Event) {
+			if !e.Unchanged {
+				wake()
+			}
+		})
+	}()
+	for {
+		select {
+		case err := <-ended:
+			fmt.Fprintln(os.Stderr, err)
+			return
+		case <-due:
+		}
+		list, err := c.Assignments(ctx, wire.ConsistencyLinearizable)
+		if err != nil {
+			time.AfterFunc(time.Second, wake)
+			continue
+		}
+		reconcile(list)
+	}
+	// Output: 0 pods have keys
+}
+
 func ExampleIsType() {
 	c, stop := connectToExampleCluster()
 	defer stop()
@@ -140,8 +184,8 @@ func TestManualQuotesTheExamples(t *testing.T) {
 		require.NoError(t, err)
 		return strings.ReplaceAll(string(text), "\t", "")
 	}
-	quotes := regexp.MustCompile("(?s)```go\n(.*?)```").
-		FindAllStringSubmatch(unindented("../docs/reference/http-api.md"), -1)
+	manual := unindented("../docs/reference/http-api.md") + unindented("../docs/reference/go-client.md")
+	quotes := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(manual, -1)
 	require.NotEmpty(t, quotes)
 	for _, quote := range quotes {
 		require.Contains(t, unindented("example_test.go"), quote[1])

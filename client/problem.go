@@ -96,7 +96,7 @@ func IsType(err error, problemType string) bool {
 func (c *Client) decodeProblem(r reply) *Problem {
 	var p Problem
 	if err := json.Unmarshal(r.body, &p); err != nil || !p.isFromKeysteward(r) {
-		p = Problem{Type: typeBlank, Title: http.StatusText(r.status), Detail: c.quoteErrorPage(r)}
+		p = Problem{Type: typeBlank, Title: http.StatusText(r.status), Detail: quoteErrorPage(r)}
 	}
 	p.Status = r.status
 	if p.RequestID == "" {
@@ -133,9 +133,8 @@ func (q call) retriesAfterGatewayError(err error) bool {
 
 // quoteErrorPage quotes the error page of another program, such as an ingress. It redacts the
 // request's token, which such a page can echo.
-func (c *Client) quoteErrorPage(r reply) string {
-	token, _ := c.token()
-	text := outside.Secrets{string(token)}.Reason(r.body)
+func quoteErrorPage(r reply) string {
+	text := outside.Secrets{string(r.token)}.Reason(r.body)
 	if text == "" {
 		text = http.StatusText(r.status)
 	}

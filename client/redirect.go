@@ -142,8 +142,11 @@ func (c *Client) trustedServer(wanted string) *url.URL {
 // that it only learned about from the cluster. An empty ID stands for any cluster.
 func (c *Client) fetchMembers(ctx context.Context, id string) error {
 	var failures []error
-	for i, server := range c.servers {
-		q := call{method: http.MethodGet, path: pathCluster, skipSilent: i < len(c.servers)-1}
+	c.mu.Lock()
+	servers := c.silentLast(c.servers)
+	c.mu.Unlock()
+	for i, server := range servers {
+		q := call{method: http.MethodGet, path: pathCluster, skipSilent: i < len(servers)-1}
 		r, err := c.sendReportingSilence(ctx, requestURL(server, q), q)
 		if err == nil && r.status != http.StatusOK {
 			err = fmt.Errorf("%s: %w", origin(server), c.decodeProblem(r))
@@ -183,8 +186,8 @@ func (c *Client) setMembers(cluster wire.Cluster) {
 }
 
 // candidates lists the trusted servers: first the last known leader, then the configured servers,
-// then the other members. Servers that have reported a cluster ID other than the client's own come
-// last.
+// then the other members. Silent servers follow all of these. Servers that have reported a cluster
+// ID other than the client's own come last.
 func (c *Client) candidates() []*url.URL {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -209,7 +212,7 @@ func (c *Client) candidates() []*url.URL {
 	for _, u := range c.members {
 		add(u)
 	}
-	return append(list, foreignNodes...)
+	return append(c.silentLast(list), foreignNodes...)
 }
 
 // setLeader stores the server that the next call asks first. Callers pass nil after a failure.
@@ -234,11 +237,13 @@ var ErrLeaderUnreachable = errors.New("redirects to the leader, whose advertised
 func (c *Client) attempt(ctx context.Context, server *url.URL, q call) (reply, error) {
 	q.forward = c.asksToForward()
 	r, err := c.sendAndFollow(ctx, server, q)
-	if !r.redirectFailed || ctx.Err() != nil {
+	// A leader that holds a long-polling request until the caller's deadline has not failed.
+	endedByCaller := errors.Is(ctx.Err(), context.Canceled) || (ctx.Err() != nil && q.wait > 0)
+	if !r.redirectFailed || endedByCaller {
 		return r, err
 	}
 	c.startForwarding()
-	if !neverSent(err) {
+	if ctx.Err() != nil || !neverSent(err) {
 		return r, err
 	}
 	if r.status != http.StatusTemporaryRedirect {

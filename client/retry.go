@@ -93,8 +93,12 @@ func (c *Client) do(ctx context.Context, q call) (reply, error) {
 		ctx, cancel = c.limitWait(ctx)
 		defer cancel()
 	}
+	q.began = time.Now()
 	s := &callState{call: q, since: c.config.Clock.Now(), skipped: map[string]bool{}, silent: map[string]bool{}}
-	s.backoff = sleep.Backoff(c.config.BackoffMin, c.config.BackoffMax)
+	s.backoff = c.newBackoff(q)
+	if q.avoid != nil {
+		s.silent[origin(q.avoid)] = true
+	}
 	for {
 		earlier := s.earlierRefusals()
 		r, done, err := c.round(ctx, s)
@@ -113,6 +117,14 @@ func (c *Client) do(ctx context.Context, q call) (reply, error) {
 			return r, err
 		}
 	}
+}
+
+func (c *Client) newBackoff(q call) backoff.ExponentialBackOff {
+	longest := c.config.BackoffMax
+	if q.maxPause > 0 {
+		longest = max(min(longest, q.maxPause), c.config.BackoffMin)
+	}
+	return sleep.Backoff(c.config.BackoffMin, longest)
 }
 
 // asOutage marks a gateway's error that ends a call as an outage, unless it is marked already.

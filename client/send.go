@@ -67,16 +67,28 @@ type call struct {
 	// silent contains the origins that did not answer in time during this call. The map is shared
 	// with callState.silent.
 	silent map[string]bool
+	// avoid is a server that only this call asks last. It may be nil.
+	avoid *url.URL
+	// began is when the call began, by the system's clock. It is zero outside Client.do.
+	began time.Time
+	// maxPause lowers Config.BackoffMax for this call, unless it is zero.
+	maxPause time.Duration
+	// token is set for one request, by Client.withToken.
+	token Token
 }
 
 // isRead reports whether the request changes nothing, so that its outcome is never unknown.
-func (q call) isRead() bool { return q.method == http.MethodGet || q.method == http.MethodHead }
+func (q call) isRead() bool {
+	return q.method == http.MethodGet || q.method == http.MethodHead || q.path == pathKeys+"/lookup"
+}
 
 // reply is a server's HTTP response, with what happened on the way to it.
 type reply struct {
 	status int
 	header http.Header
 	body   []byte
+	// token is the token that the request had.
+	token Token
 	// from is the base URL of the server that answered.
 	from *url.URL
 	// uncertain means that an earlier attempt may have succeeded.
@@ -94,9 +106,29 @@ var errNoAnswer = errors.New("no answer in time")
 
 // send sends a request to a trusted server and reads the answer.
 func (c *Client) send(ctx context.Context, target *url.URL, q call) (reply, error) {
-	if q.stream != nil {
-		return c.sendStream(ctx, target, q)
+	q, err := c.withToken(ctx, q)
+	if err != nil {
+		return reply{}, err
 	}
+	send := c.sendBuffered
+	if q.stream != nil {
+		send = c.sendStream
+	}
+	sent := time.Now()
+	wasInTime := ctx.Err() == nil
+	r, err := send(ctx, target, q)
+	r.token = q.token
+	switch {
+	case err == nil:
+		c.recordAnswer(target)
+	case wasInTime && wasSilent(ctx, q, sent, err):
+		c.recordSilence(target)
+	}
+	return r, err
+}
+
+// sendBuffered sends a request whose body and answer fit into memory.
+func (c *Client) sendBuffered(ctx context.Context, target *url.URL, q call) (reply, error) {
 	limited, cancel := context.WithTimeoutCause(ctx, c.config.RequestTimeout+q.wait, errNoAnswer)
 	defer cancel()
 	request, err := c.request(limited, target, q)
@@ -126,10 +158,6 @@ func (c *Client) send(ctx context.Context, target *url.URL, q call) (reply, erro
 }
 
 func (c *Client) request(ctx context.Context, target *url.URL, q call) (*http.Request, error) {
-	token, err := c.token()
-	if err != nil {
-		return nil, fatalError{err}
-	}
 	request, err := http.NewRequestWithContext(ctx, q.method, target.String(), bytes.NewReader(q.body))
 	if err != nil {
 		return nil, fatalError{fmt.Errorf("create request: %w", err)}
@@ -146,8 +174,8 @@ func (c *Client) request(ctx context.Context, target *url.URL, q call) (*http.Re
 	if q.forward {
 		request.Header.Set(wire.ForwardHeader, "true")
 	}
-	if token != "" {
-		request.Header.Set("Authorization", "Bearer "+string(token))
+	if q.token != "" {
+		request.Header.Set("Authorization", "Bearer "+string(q.token))
 	}
 	return request, nil
 }

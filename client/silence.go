@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http/httptrace"
 	"net/url"
+	"slices"
 	"sync"
 	"time"
 )
@@ -27,6 +29,10 @@ var errNoConnection = errors.New("no connection in time")
 // q.skipSilent is set, it also cancels the request at that point. The callback is never called
 // after sendReportingSilence has returned.
 func (c *Client) sendReportingSilence(ctx context.Context, target *url.URL, q call) (reply, error) {
+	q, err := c.withToken(ctx, q)
+	if err != nil {
+		return reply{}, err
+	}
 	report := c.failureReporter(q)
 	if report == nil && !q.skipSilent {
 		return c.send(ctx, target, q)
@@ -69,4 +75,46 @@ func (c *Client) sendReportingSilence(ctx context.Context, target *url.URL, q ca
 		return r, withServer(target, errNoConnection)
 	}
 	return r, withServer(target, errNoAnswer)
+}
+
+// wasSilent reports whether a request failed because its server did not answer. If the caller's
+// deadline ended it, that holds only if it had at least half of the call's time. Otherwise the
+// server that is asked just after a silent one would count as silent too.
+func wasSilent(ctx context.Context, q call, sent time.Time, err error) bool {
+	if errors.Is(err, errNoAnswer) || errors.Is(context.Cause(ctx), ErrSilent) {
+		return true
+	}
+	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() && ctx.Err() == nil {
+		return true
+	}
+	hadItsTime := q.began.IsZero() || time.Since(sent) >= sent.Sub(q.began)
+	return hadItsTime && errors.Is(ctx.Err(), context.DeadlineExceeded)
+}
+
+// recordSilence makes all calls ask a server after the others, until it answers again.
+func (c *Client) recordSilence(server *url.URL) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.askLast = append(without(c.askLast, server), origin(server))
+}
+
+func (c *Client) recordAnswer(server *url.URL) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.askLast = without(c.askLast, server)
+}
+
+func without(origins []string, server *url.URL) []string {
+	return slices.DeleteFunc(origins, func(o string) bool { return o == origin(server) })
+}
+
+// silentLast returns the servers with the silent ones at the end. The latest to be silent is the
+// very last, so that calls with short deadlines try all servers in turn. The caller must hold c.mu.
+func (c *Client) silentLast(servers []*url.URL) []*url.URL {
+	if len(c.askLast) == 0 {
+		return servers
+	}
+	return slices.SortedStableFunc(slices.Values(servers), func(a, b *url.URL) int {
+		return slices.Index(c.askLast, origin(a)) - slices.Index(c.askLast, origin(b))
+	})
 }

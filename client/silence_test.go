@@ -1,13 +1,16 @@
 package client
 
 import (
+	"context"
 	"io"
 	"net/http"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/node/test/porttest"
 )
@@ -123,4 +126,87 @@ func TestSlowLeaderIsAskedForLongerAfterARedirect(t *testing.T) {
 		require.NoError(t, err)
 		require.Empty(t, clock.pauses(), "in the first round")
 	})
+}
+
+// failuresUntilSuccess counts the calls that fail, each with a deadline, until one succeeds.
+func failuresUntilSuccess(t *testing.T, c *Client, deadline time.Duration) int {
+	t.Helper()
+	for failures := range 10 {
+		ctx, cancel := context.WithTimeout(t.Context(), deadline)
+		_, err := c.Pools(ctx)
+		cancel()
+		if err == nil {
+			return failures
+		}
+	}
+	require.Fail(t, "no call succeeds")
+	return 0
+}
+
+func TestShortCallsSoonAvoidASilentServer(t *testing.T) {
+	t.Parallel()
+	for _, deadline := range []time.Duration{50 * time.Millisecond, silentAfter, silentAfter + time.Millisecond} {
+		porttest.InVirtualTime(t, func(t *testing.T) {
+			cluster := clienttest.Start(t, 2)
+			cluster.Lead(1)
+			var hung atomic.Int64
+			cluster.Intercept = func(at int, _ http.ResponseWriter, r *http.Request) bool {
+				if int64(at) == hung.Load() {
+					<-r.Context().Done()
+					return true
+				}
+				<-time.After(10 * time.Millisecond)
+				return false
+			}
+			c, _ := connect(t, cluster)
+			require.Equal(t, 1, failuresUntilSuccess(t, c, deadline), deadline)
+			require.Zero(t, failuresUntilSuccess(t, c, deadline), deadline)
+
+			hung.Store(1)
+			cluster.Lead(0)
+			require.Equal(t, 1, failuresUntilSuccess(t, c, deadline), "the silent server was not dropped")
+		})
+	}
+}
+
+func TestMembersAreNotListedByASilentServer(t *testing.T) {
+	t.Parallel()
+	porttest.InVirtualTime(t, func(t *testing.T) {
+		cluster := clienttest.Start(t, 3)
+		cluster.Lead(2)
+		cluster.Intercept = silent(0, 1<<10)
+		c, _ := connect(t, cluster, func(config *Config) { config.Servers = cluster.URLs()[:2] })
+		require.Equal(t, 1, failuresUntilSuccess(t, c, time.Second))
+	})
+}
+
+func TestShortCallsAskToForwardIfOnlyTheyCannotReachTheLeader(t *testing.T) {
+	t.Parallel()
+	porttest.InVirtualTime(t, func(t *testing.T) {
+		cluster := clienttest.Start(t, 2)
+		cluster.Intercept = func(at int, w http.ResponseWriter, r *http.Request) bool {
+			switch {
+			case at == 0:
+				<-r.Context().Done()
+			case r.Header.Get(wire.ForwardHeader) != "":
+				cluster.Serve(0, w, r)
+			default:
+				return false
+			}
+			return true
+		}
+		c, _ := connect(t, cluster)
+		require.Equal(t, 2, failuresUntilSuccess(t, c, time.Second))
+	})
+}
+
+func TestHealthyClusterGetsOneRequestForEachCall(t *testing.T) {
+	t.Parallel()
+	cluster := clienttest.Start(t, 3)
+	cluster.Lead(2)
+	c, _ := connect(t, cluster)
+	for range 10 {
+		require.Zero(t, failuresUntilSuccess(t, c, time.Minute))
+	}
+	require.Len(t, cluster.Requests(), 11, "only the first call is redirected")
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -16,6 +17,8 @@ type stream struct {
 	readAnswer func(header http.Header, body io.Reader) error
 	// openBody opens the request body.
 	openBody func() (content io.ReadCloser, size int64, err error)
+	// stallLimit replaces RequestTimeout, unless it is zero.
+	stallLimit time.Duration
 }
 
 // sendStream sends a request whose body or answer is streamed. RequestTimeout limits how long the
@@ -23,7 +26,7 @@ type stream struct {
 func (c *Client) sendStream(ctx context.Context, target *url.URL, q call) (reply, error) {
 	watched, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	limit := c.config.RequestTimeout
+	limit := cmp.Or(q.stream.stallLimit, c.config.RequestTimeout)
 	wait := q.wait
 	if !q.retryForever {
 		wait = c.withinWait(limit+wait) - c.withinWait(limit)
@@ -53,8 +56,9 @@ func (c *Client) sendStream(ctx context.Context, target *url.URL, q call) (reply
 		return reply{}, streamError(ctx, watched, target, err)
 	}
 	defer func() { _ = response.Body.Close() }()
+	w.timer.Stop()
 	r := reply{status: response.StatusCode, header: response.Header}
-	body := &stallDetectingReader{response.Body, w}
+	body := &answerReader{response.Body, w}
 	if q.stream.readAnswer != nil && r.status >= 200 && r.status < 300 {
 		if err := q.stream.readAnswer(r.header, body); err != nil {
 			return r, streamError(ctx, watched, target, err)
@@ -75,8 +79,15 @@ func streamError(caller, watched context.Context, target *url.URL, err error) er
 	if f, ok := errors.AsType[fatalError](err); ok {
 		return f
 	}
+	ended, wasWorking := errors.AsType[*streamEndedError](err)
+	if wasWorking {
+		err = ended.error
+	}
 	if caller.Err() == nil && errors.Is(context.Cause(watched), errNoAnswer) {
 		err = errNoAnswer
+	}
+	if wasWorking {
+		return fatalError{&streamEndedError{error: err, lasted: ended.lasted, server: target}}
 	}
 	return withServer(target, err)
 }
@@ -102,4 +113,15 @@ func (r *stallDetectingReader) Read(p []byte) (int, error) {
 		r.stallTimer.timer.Reset(r.stallTimer.limit)
 	}
 	return n, err
+}
+
+// answerReader runs the timer only while it waits for the server, so that a slow consumer of the
+// answer does not make the server seem silent.
+type answerReader stallDetectingReader
+
+// Read implements io.Reader.
+func (r *answerReader) Read(p []byte) (int, error) {
+	r.stallTimer.timer.Reset(r.stallTimer.limit)
+	defer r.stallTimer.timer.Stop()
+	return r.in.Read(p)
 }

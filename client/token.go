@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -36,11 +37,39 @@ const maxTokenFile = 64 << 10
 // ErrToken is wrapped by errors about a token or its file. They never contain the token.
 var ErrToken = errors.New("unusable token")
 
-func (c *Client) token() (Token, error) {
-	if c.config.TokenFile == "" {
-		return c.config.Token, nil
+// withToken returns the request with its token. It is called before a server's time to answer
+// begins, so that a slow TokenFunc does not make the server seem silent.
+func (c *Client) withToken(ctx context.Context, q call) (call, error) {
+	var err error
+	switch {
+	case q.token != "":
+	case c.config.TokenFunc != nil:
+		q.token, err = c.callTokenFunc(ctx)
+	case c.config.TokenFile != "":
+		q.token, err = ReadToken(c.config.TokenFile)
+	default:
+		q.token = c.config.Token
 	}
-	return ReadToken(c.config.TokenFile)
+	if err != nil {
+		return q, fatalError{err}
+	}
+	return q, nil
+}
+
+func (c *Client) callTokenFunc(ctx context.Context) (Token, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.config.RequestTimeout)
+	defer cancel()
+	token, err := c.config.TokenFunc(ctx)
+	if err != nil {
+		return "", fmt.Errorf("%w: TokenFunc failed: %w", ErrToken, err)
+	}
+	if token == "" {
+		return "", fmt.Errorf("%w: TokenFunc returned an empty token", ErrToken)
+	}
+	if err := token.check(); err != nil {
+		return "", fmt.Errorf("%w, in the result of TokenFunc", err)
+	}
+	return token, nil
 }
 
 // ReadToken reads a token file and trims white space. Errors wrap ErrToken.

@@ -43,7 +43,7 @@ func signingKey(seed *validator.Seed, index uint64) *validator.SecretKey {
 	return key
 }
 
-// SignDeposits signs every deposit that is planned.
+// SignDeposits signs every deposit that is planned, with the terms of its key if it has any.
 func (s *State) SignDeposits(seed *validator.Seed) {
 	s.Must(fsmpb.NewCommand(&fsmpb.OpenAccount{
 		Account: &fsmpb.Account{ChainId: ChainID, Address: Account[:], GenesisHash: BlockHash(0).Bytes()},
@@ -52,9 +52,14 @@ func (s *State) SignDeposits(seed *validator.Seed) {
 	nonce := view.Account(ChainID, Account[:]).GetNextNonce()
 	c := &fsmpb.SignDeposits{ChainId: ChainID, Account: Account[:]}
 	for d := range view.ToSign() {
-		key := signingKey(seed, view.Key(d.GetPubkey()).GetIndex())
-		data, err := validator.NewDepositData(key, validator.AddressCredentials(Account),
-			validator.ActivationGwei, ForkVersion)
+		k := view.Key(d.GetPubkey())
+		credentials := validator.AddressCredentials(Account)
+		amount := validator.ActivationGwei
+		if terms := view.TermsOf(k); terms != nil {
+			credentials = validator.Credentials(terms.GetCredentials())
+			amount = terms.GetAmountGwei()
+		}
+		data, err := validator.NewDepositData(signingKey(seed, k.GetIndex()), credentials, amount, ForkVersion)
 		if err != nil {
 			panic(err)
 		}

@@ -101,6 +101,17 @@ func refusalOf(a *fsmpb.Audit) string {
 	return ""
 }
 
+// changesNothing reports whether the record is all that its request has left in the state. Any
+// action that is not listed counts as a change, so that no controller misses one.
+func changesNothing(a *fsmpb.Audit) bool {
+	switch actionOf(a) {
+	case auditaction.KeyDisclose, auditaction.KubeconfigDisclose, auditaction.BackupMake:
+		return true
+	default:
+		return refusalOf(a) != ""
+	}
+}
+
 // reader turns the records of one state into events for one caller.
 type reader struct {
 	view    *fsm.View
@@ -118,7 +129,7 @@ func (rd *reader) eventOf(r record) wire.Event {
 	e := wire.Event{
 		ID: position{rd.history, a.GetSeq()}.String(), Seq: httpserver.Int(a.GetSeq()),
 		At: httpserver.Time(a.GetWallMs()), Area: areaOf(a), Action: a.GetAction(), Title: titleOf(a),
-		Object: cmp.Or(a.GetObject(), r.keyNames), Refused: refusalOf(a),
+		Object: cmp.Or(a.GetObject(), r.keyNames), Refused: refusalOf(a), Unchanged: changesNothing(a),
 	}
 	if r.detailHidden {
 		e.Detail = ownPartOf(rd.caller, a)

@@ -2996,7 +2996,7 @@ type Event struct {
 	Note   string `json:"note,omitempty,omitzero"`
 	Object string `json:"object"`
 
-	// Refused Code of the refusal; absent for a change.
+	// Refused Code of the refusal; absent if the request was accepted.
 	Refused string `json:"refused,omitempty,omitzero"`
 
 	// Seq Sequence number of the audit record.
@@ -3007,6 +3007,9 @@ type Event struct {
 
 	// Title The action in words.
 	Title string `json:"title"`
+
+	// Unchanged The event changed nothing: it records a refusal, a download or a backup. A controller need not reconcile after it. Absent for a change, and before 0.12.0.
+	Unchanged bool `json:"unchanged,omitempty,omitzero"`
 }
 
 // EventList defines model for EventList.

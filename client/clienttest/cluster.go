@@ -3,7 +3,7 @@
 //
 // The real API server answers the requests, with the real state machine (server.go). The leader's
 // controllers (validators.go, kubernetes.go), the chain and the audit log are fakes. Keys come from
-// a fixed seed.
+// a fixed seed. The cluster pays the deposits of a pool with any withdrawal address.
 package clienttest
 
 import (

@@ -37,6 +37,7 @@ func (m member) routes() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/", m.serve)
 	mux.HandleFunc("POST /v1/allocations", m.allocate)
+	mux.HandleFunc("PUT /v1/pools/{pool}", m.putPool)
 	mux.HandleFunc("GET /v1/keys", m.servePage)
 	mux.HandleFunc("GET /v1/deposits", m.listDeposits)
 	const cloud = "/v2/projects/{project}/logical-clouds/{cloud}/"

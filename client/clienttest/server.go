@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/ethereum/go-ethereum/common"
 	"github.com/ethereum/go-ethereum/common/hexutil"
 
 	"github.com/keysteward/keysteward/api"
@@ -33,6 +34,17 @@ type settings struct {
 	lease            time.Duration
 	recipientChanges int
 	offers           bool
+	// paysFor is the withdrawal address for which the server pays deposits, or zero.
+	paysFor common.Address
+}
+
+func (c *Cluster) settings() settings {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return settings{
+		quarantine: c.RestOnRelease, lease: c.LeaseDuration, recipientChanges: c.recipientChanges,
+		offers: c.state.View().Meta().GetOffers().GetSearchDone(),
+	}
 }
 
 // server is the API server of one node.
@@ -45,11 +57,7 @@ type server struct {
 // changed.
 func (m member) serve(w http.ResponseWriter, r *http.Request) {
 	c := m.c
-	c.mu.Lock()
-	current := settings{
-		c.RestOnRelease, c.LeaseDuration, c.recipientChanges, c.state.View().Meta().GetOffers().GetSearchDone(),
-	}
-	c.mu.Unlock()
+	current := c.settings()
 	c.apisMu.Lock()
 	s := &c.apis[m.self]
 	if s.handler == nil || s.settings != current {
@@ -82,8 +90,8 @@ func (m member) newServer(s settings) (*httpserver.Server, error) {
 			Seal: seal.NewSealer(nil), DepositEvents: func() wire.DepositEvents { return m.c.DepositEvents[m.self] },
 		},
 	}
-	if s.offers {
-		cfg.Validators.Stakes = &stake.Planner{}
+	if s.offers || s.paysFor != (common.Address{}) {
+		cfg.Validators.Stakes = &stake.Planner{Withdrawal: s.paysFor}
 		cfg.Validators.Stakes.Network = validator.Network{
 			Name:        "custom",
 			ChainID:     ChainID,

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -73,6 +74,19 @@ type shell struct {
 func newShell(t *testing.T) shell {
 	t.Helper()
 	return shell{dir: t.TempDir()}
+}
+
+// newGoModule returns a shell in a module of its own, which has a program of testdata and imports
+// this checkout.
+func newGoModule(t *testing.T, program string) shell {
+	t.Helper()
+	const module = "github.com/keysteward/keysteward"
+	sh := newShell(t).export("GOWORK=off")
+	require.NoError(t, os.CopyFS(sh.dir, os.DirFS(filepath.Join("testdata", program))))
+	sh.run(t, "cp", inCheckout(t, "go.sum"), ".")
+	sh.run(t, "go", "mod", "init", "example.com/"+program)
+	sh.run(t, "go", "mod", "edit", "-require", module+"@v0.0.0", "-replace", module+"="+inCheckout(t, "."))
+	return sh
 }
 
 func (s shell) export(variables ...string) shell {

@@ -16,12 +16,7 @@ import (
 
 func TestClientLibraryWorksWithoutCgo(t *testing.T) {
 	t.Parallel()
-	const module = "github.com/keysteward/keysteward"
-	sh := newShell(t).export("CGO_ENABLED=0", "GOWORK=off")
-	require.NoError(t, os.CopyFS(sh.dir, os.DirFS("testdata/controller")))
-	sh.run(t, "cp", inCheckout(t, "go.sum"), ".")
-	sh.run(t, "go", "mod", "init", "example.com/controller")
-	sh.run(t, "go", "mod", "edit", "-require", module+"@v0.0.0", "-replace", module+"="+inCheckout(t, "."))
+	sh := newGoModule(t, "controller").export("CGO_ENABLED=0")
 	for _, system := range []string{"linux", "darwin", "windows"} {
 		sh.export("GOOS="+system).run(t, "go", "build", "-mod=mod", "-o", system)
 	}

@@ -171,8 +171,8 @@ func (w *watcher) subscribe(ctx context.Context, c *client.Client) (_ <-chan str
 	changed := make(chan struct{}, 1)
 	var running sync.WaitGroup
 	running.Go(func() {
-		// The error is ignored: polling continues without events, and reports any lasting failure.
-		_ = c.Follow(ctx, func(event wire.Event) {
+		// Errors are ignored: polling continues without events, and reports any lasting failure.
+		_ = c.FollowWith(ctx, client.FollowOptions{Trouble: func(error) {}}, func(event wire.Event) {
 			if w.OnEvent != nil && event.ID != "" {
 				w.OnEvent(event)
 			}
