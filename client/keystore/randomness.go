@@ -50,18 +50,24 @@ func drawKeystoreRandomness(random io.Reader) (drawn randomness, err error) {
 // countersOverlap reports whether two secret keys would be encrypted with the same counter value.
 // Under one AES key, that would reveal the XOR of two halves of secrets without the password.
 func countersOverlap(drawn []randomness) bool {
-	used := map[[aes.BlockSize]byte]bool{}
-	for _, one := range drawn {
-		counter := one.iv
-		for range secretLength / aes.BlockSize {
-			if used[counter] {
-				return true
-			}
-			used[counter] = true
-			increment(counter[:])
+	used := usedCounters{}
+	return slices.ContainsFunc(drawn, func(one randomness) bool { return !used.claim(one, secretLength) })
+}
+
+// usedCounters has the counter values that were used with one AES key.
+type usedCounters map[[aes.BlockSize]byte]bool
+
+// claim adds the counter values for a plaintext of this length. It reports whether all were unused.
+func (used usedCounters) claim(drawn randomness, length int) bool {
+	counter := drawn.iv
+	for done := 0; done < length; done += aes.BlockSize {
+		if used[counter] {
+			return false
 		}
+		used[counter] = true
+		increment(counter[:])
 	}
-	return false
+	return true
 }
 
 // increment adds one to a big-endian counter, which wraps around as in counter mode.

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"path/filepath"
 	"unicode"
@@ -20,10 +19,9 @@ import (
 // exitFolder is a folder with one signed exit per file, in the format that Lido's validator ejector
 // reads.
 type exitFolder struct {
-	path      string
-	encrypted bool
-	password  keystore.Password
-	random    io.Reader
+	path string
+	// encryption is nil without --password-file.
+	encryption *keystore.Messages
 }
 
 // readExitPassword reads the password that encrypts signed exits. It refuses a file with control
@@ -78,11 +76,11 @@ func (f exitFolder) has(v wire.ExitPreview) (bool, error) {
 func (f exitFolder) decrypt(text []byte) ([]byte, error) {
 	store, err := keystore.Parse(text)
 	switch {
-	case err == nil && f.encrypted:
-		return keystore.DecryptMessage(store, f.password)
+	case err == nil && f.encryption != nil:
+		return f.encryption.Decrypt(store)
 	case err == nil:
 		return nil, errors.New("it is encrypted, but --password-file is not given")
-	case f.encrypted:
+	case f.encryption != nil:
 		return nil, errors.New("it is not encrypted")
 	}
 	return text, nil
@@ -90,9 +88,9 @@ func (f exitFolder) decrypt(text []byte) ([]byte, error) {
 
 func (f exitFolder) write(pubkey string, exit SignedExit) error {
 	text, err := json.Marshal(exit)
-	if err == nil && f.encrypted {
+	if err == nil && f.encryption != nil {
 		var store keystore.Keystore
-		store, err = keystore.EncryptMessage(text, f.password, f.random)
+		store, err = f.encryption.Encrypt(text)
 		if err == nil {
 			text, err = json.Marshal(store)
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/keyarg"
 	"github.com/keysteward/keysteward/client/cli/internal/keycheck"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/node/atomicfile"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/format"
@@ -141,17 +142,21 @@ func (f *exitFlags) run(cmd *cobra.Command, a *kit.App, keys []string) (err erro
 	r := &exitRun{
 		exitFlags: f, cmd: cmd, meter: a.Meter(cmd.ErrOrStderr(), f.Quiet),
 		request: wire.ExitRequest{Submit: !f.signsOnly(), CapellaForkVersion: f.capellaVersion},
-		folder:  exitFolder{path: f.out, encrypted: f.passwordFile != "", random: a.Random},
+		folder:  exitFolder{path: f.out},
 	}
 	defer r.meter.Close()
 	if cmd.Flags().Changed("validator-index") {
 		r.request.ValidatorIndex = &f.validatorIndex
 	}
-	r.folder.password, err = readExitPassword(f.passwordFile)
+	password, err := readExitPassword(f.passwordFile)
 	if err != nil {
 		return err
 	}
-	defer r.folder.password.Zero()
+	defer password.Zero()
+	if f.passwordFile != "" {
+		r.folder.encryption = keystore.NewMessages(password, a.Random)
+		defer r.folder.encryption.Zero()
+	}
 	r.client, err = f.Open(cmd, a)
 	if err != nil {
 		return err
