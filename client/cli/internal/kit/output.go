@@ -8,10 +8,8 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
-	"go.yaml.in/yaml/v3"
 )
 
 // PrintResult prints sentence if the output format is a table. In any other format, it prints
@@ -224,61 +222,6 @@ func (n *Connection) Done(cmd *cobra.Command, value any, format string, args ...
 
 // OrEmpty returns a list that is [] in JSON, and not null, if it has no elements.
 func OrEmpty[T any](list []T) []T { return append([]T{}, list...) }
-
-// printYAML prints value as YAML, with the field names and the order of its JSON encoding.
-func printYAML(w io.Writer, value any) error {
-	text, err := json.Marshal(value)
-	if err != nil {
-		return fmt.Errorf("encode as YAML: %w", err)
-	}
-	// JSON is valid YAML, except that YAML needs escapes for unprintable characters.
-	var document yaml.Node
-	if err := yaml.Unmarshal(escapeNonASCII(text), &document); err != nil {
-		return fmt.Errorf("encode as YAML: %w", err)
-	}
-	removeQuotes(&document)
-	encoder := yaml.NewEncoder(w)
-	encoder.SetIndent(2)
-	encoder.CompactSeqIndent()
-	if err := encoder.Encode(&document); err != nil {
-		return fmt.Errorf("encode as YAML: %w", err)
-	}
-	return encoder.Close()
-}
-
-// escapeNonASCII replaces the non-ASCII characters in a JSON text with YAML escape sequences. This
-// is safe because such characters occur only inside strings.
-func escapeNonASCII(text []byte) []byte {
-	var safe []byte
-	for _, r := range string(text) {
-		if r < 0x7f {
-			safe = utf8.AppendRune(safe, r)
-		} else {
-			safe = fmt.Appendf(safe, `\U%08x`, r)
-		}
-	}
-	return safe
-}
-
-// removeQuotes removes unnecessary quotes. Texts that begin with 0x keep them: YAML 1.1 readers
-// would parse a public key as an integer.
-func removeQuotes(node *yaml.Node) {
-	text := node.Kind == yaml.ScalarNode && node.Tag == "!!str"
-	var plain yaml.Node
-	switch {
-	case !text:
-		node.Style = 0
-	case strings.HasPrefix(node.Value, "0x"):
-		node.Style = yaml.DoubleQuotedStyle
-	case plain.Encode(node.Value) == nil:
-		// The encoder quotes a text that would otherwise be read as another type, such as yes or
-		// 1.0.
-		node.Style = plain.Style
-	}
-	for _, inner := range node.Content {
-		removeQuotes(inner)
-	}
-}
 
 // Warn prints a warning on standard error, even with --quiet.
 func Warn(cmd *cobra.Command, text string) {
