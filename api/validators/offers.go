@@ -308,15 +308,12 @@ func (s *Service) readRegistration(view *fsm.View, body wire.Registration) (want
 	case body.Complete && !view.Meta().GetOffers().GetSearchDone():
 		return nil, problem.New(problem.NotReady, "the leader is searching the chain for earlier deposits of this seed")
 	}
-	for i, given := range body.Deposits {
-		d := validator.DepositData{AmountGwei: uint64(max(0, given.AmountGwei))}
-		err := cmp.Or(decodeHexInto(d.PublicKey[:], given.Pubkey),
-			decodeHexInto(d.Credentials[:], given.WithdrawalCredentials),
-			decodeHexInto(d.Signature[:], given.Signature))
-		err = cmp.Or(err, d.Verify(s.cfg.Stakes.Network.ForkVersion))
-		if err != nil {
-			return nil, problem.BadField("deposits", "entry %d: %v", i+1, err)
-		}
+	deposits, err := validator.VerifyDeposits(s.cfg.Stakes.Network.ForkVersion, len(body.Deposits),
+		func(i int) (validator.DepositData, error) { return decodeDeposit(body.Deposits[i]) })
+	if err != nil {
+		return nil, problem.BadField("deposits", "entry %d: %v", len(deposits)+1, err)
+	}
+	for _, d := range deposits {
 		k := view.Key(d.PublicKey[:])
 		offeredWithoutPool := fsm.IsUnplaced(k) && fsm.IsOfferedIndex(k)
 		if k == nil || offeredWithoutPool {
@@ -328,6 +325,14 @@ func (s *Service) readRegistration(view *fsm.View, body wire.Registration) (want
 		}
 	}
 	return wanted, nil
+}
+
+func decodeDeposit(given wire.DepositData) (validator.DepositData, error) {
+	d := validator.DepositData{AmountGwei: uint64(max(0, given.AmountGwei))}
+	err := cmp.Or(decodeHexInto(d.PublicKey[:], given.Pubkey),
+		decodeHexInto(d.Credentials[:], given.WithdrawalCredentials),
+		decodeHexInto(d.Signature[:], given.Signature))
+	return d, err
 }
 
 func decodeHexInto(to []byte, text string) error {

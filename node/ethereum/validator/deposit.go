@@ -22,14 +22,24 @@ type DepositData struct {
 func NewDepositData(
 	key *SecretKey, credentials Credentials, amountGwei uint64, forkVersion [4]byte,
 ) (DepositData, error) {
+	deposit, err := SignDeposit(key, credentials, amountGwei, forkVersion)
+	if err == nil {
+		err = deposit.Verify(forkVersion)
+	}
+	if err != nil {
+		return DepositData{}, err
+	}
+	return deposit, nil
+}
+
+// SignDeposit is [NewDepositData] without any check. It is for [BuildDepositFile], which verifies
+// the deposit.
+func SignDeposit(key *SecretKey, credentials Credentials, amountGwei uint64, forkVersion [4]byte) (DepositData, error) {
 	if !CanSign {
 		return DepositData{}, ErrNeedsCgo
 	}
 	deposit := DepositData{PublicKey: key.PublicKey(), Credentials: credentials, AmountGwei: amountGwei}
 	deposit.Signature = key.Sign(deposit.SigningRoot(forkVersion))
-	if err := deposit.Verify(forkVersion); err != nil {
-		return DepositData{}, err
-	}
 	return deposit, nil
 }
 

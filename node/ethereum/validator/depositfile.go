@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"regexp"
-	"strings"
 )
 
 // DepositCLIVersion is the format version in deposit files. Launchpads require at least 2.7.0.
@@ -19,29 +18,43 @@ var ErrDuplicate = errors.New("more than one deposit for a public key")
 // would escape them differently from the Ethereum deposit CLI, which uses Python.
 var plainName = regexp.MustCompile(`^[A-Za-z0-9._ -]+$`)
 
-// EncodeDepositFile verifies the deposits and writes deposit_data.json for launchpads. The output
-// equals the file of the Ethereum deposit CLI byte for byte.
+// EncodeDepositFile writes the result of [BuildDepositFile] for these deposits.
 func EncodeDepositFile(w io.Writer, n Network, deposits []DepositData) error {
-	if !plainName.MatchString(n.Name) {
-		return fmt.Errorf("invalid network name %q: expected letters, digits, dots, dashes, underscores and spaces",
-			n.Name)
+	file, err := BuildDepositFile(n, len(deposits), func(i int) (DepositData, error) { return deposits[i], nil })
+	if err != nil {
+		return err
 	}
-	seen := make(map[PublicKey]bool, len(deposits))
-	entries := make([]string, len(deposits))
-	for i, deposit := range deposits {
-		if seen[deposit.PublicKey] {
-			return fmt.Errorf("%w: %s", ErrDuplicate, deposit.PublicKey)
-		}
-		seen[deposit.PublicKey] = true
-		if err := deposit.Verify(n.ForkVersion); err != nil {
-			return err
-		}
-		entries[i] = depositEntry(n, deposit)
-	}
-	if _, err := io.WriteString(w, "["+strings.Join(entries, ", ")+"]"); err != nil {
+	if _, err := w.Write(file); err != nil {
 		return fmt.Errorf("write deposit data: %w", err)
 	}
 	return nil
+}
+
+// BuildDepositFile returns deposit_data.json for launchpads. The result equals the file of the
+// Ethereum deposit CLI byte for byte. It calls deposit for 0 to count-1 on all cores, and verifies
+// each result by itself.
+func BuildDepositFile(n Network, count int, deposit func(i int) (DepositData, error)) ([]byte, error) {
+	if !plainName.MatchString(n.Name) {
+		return nil, fmt.Errorf(
+			"invalid network name %q: expected letters, digits, dots, dashes, underscores and spaces", n.Name)
+	}
+	deposits, err := VerifyDeposits(n.ForkVersion, count, deposit)
+	if err != nil {
+		return nil, err
+	}
+	seen := make(map[PublicKey]bool, count)
+	file := []byte("[")
+	for i, d := range deposits {
+		if seen[d.PublicKey] {
+			return nil, fmt.Errorf("%w: %s", ErrDuplicate, d.PublicKey)
+		}
+		seen[d.PublicKey] = true
+		if i > 0 {
+			file = append(file, ", "...)
+		}
+		file = append(file, depositEntry(n, d)...)
+	}
+	return append(file, ']'), nil
 }
 
 func depositEntry(n Network, d DepositData) string {

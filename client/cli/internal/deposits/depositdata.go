@@ -2,20 +2,17 @@ package deposits
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
 	"math"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
+	"sync"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/cli/internal/seed"
@@ -95,17 +92,25 @@ func (f *depositDataFlags) run(cmd *cobra.Command, a *kit.App) error {
 	defer seed.Zero()
 	m := a.Meter(cmd.ErrOrStderr(), f.quiet || !a.Terminal(cmd.ErrOrStderr()))
 	defer m.Close()
-	deposits, err := f.deposits(cmd.Context(), seed, network, credentials, m)
+	var mu sync.Mutex
+	signed := 0
+	file, err := validator.BuildDepositFile(network, f.count, func(i int) (validator.DepositData, error) {
+		if err := cmd.Context().Err(); err != nil {
+			return validator.DepositData{}, err
+		}
+		deposit, err := f.sign(seed, f.start+uint64(i), network, credentials) //nolint:gosec // not negative
+		mu.Lock()
+		defer mu.Unlock()
+		signed++
+		m.Show("deposits signed", signed, f.count)
+		return deposit, err
+	})
 	if err != nil {
-		return err
-	}
-	var file bytes.Buffer
-	if err := validator.EncodeDepositFile(&file, network, deposits); err != nil {
 		return err
 	}
 	m.Close()
 	files := depositFiles{out: f.outputFile}
-	return files.write(cmd, file.Bytes())
+	return files.write(cmd, file)
 }
 
 // writeDepositData writes content to a new file, or to standard output if name is empty.
@@ -227,31 +232,7 @@ func blsCredentials(seed *validator.Seed, index uint64) (validator.Credentials, 
 	return validator.BLSCredentials(key.PublicKey()), nil
 }
 
-// deposits signs the deposits in parallel, and returns them in the order of their key indexes.
-func (f *depositDataFlags) deposits(
-	ctx context.Context, seed *validator.Seed, network validator.Network, credentials credentialsFunc, m *kit.Meter,
-) ([]validator.DepositData, error) {
-	deposits := make([]validator.DepositData, f.count)
-	var done atomic.Int64
-	work, ctx := errgroup.WithContext(ctx)
-	work.SetLimit(runtime.GOMAXPROCS(0))
-	for i := range deposits {
-		work.Go(func() error {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			var err error
-			//nolint:gosec // an index of a slice
-			deposits[i], err = f.deposit(seed, f.start+uint64(i), network, credentials)
-			done.Add(1)
-			return err
-		})
-		m.Show("deposits signed", int(done.Load()), f.count)
-	}
-	return deposits, work.Wait()
-}
-
-func (f *depositDataFlags) deposit(
+func (f *depositDataFlags) sign(
 	seed *validator.Seed, index uint64, network validator.Network, credentials credentialsFunc,
 ) (validator.DepositData, error) {
 	to, err := credentials(seed, index)
@@ -263,7 +244,7 @@ func (f *depositDataFlags) deposit(
 		return validator.DepositData{}, err
 	}
 	defer key.Zero()
-	return validator.NewDepositData(key, to, f.amountGwei, network.ForkVersion)
+	return validator.SignDeposit(key, to, f.amountGwei, network.ForkVersion)
 }
 
 // depositFiles says where deposit data goes: to standard output, to one file, or to numbered files.
