@@ -126,37 +126,67 @@ func readDepositFile(name string) ([]validator.DepositData, error) {
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
 		text = fmt.Appendf(nil, "[%s]", text)
 	}
-	var entries []struct {
-		Pubkey      string      `json:"pubkey"`
-		Credentials string      `json:"withdrawal_credentials"`
-		Amount      json.Number `json:"amount"`
-		Signature   string      `json:"signature"`
+	if !json.Valid(text) || !bytes.HasPrefix(bytes.TrimSpace(text), []byte("[")) {
+		// Unmarshal says what is wrong, and decodes no entry of such a text.
+		if err := json.Unmarshal(text, new([]depositEntry)); err != nil {
+			return nil, textfile.JSONError(err, text)
+		}
 	}
-	if err := json.Unmarshal(text, &entries); err != nil {
-		return nil, textfile.JSONError(err, text)
-	}
-	if len(entries) == 0 {
+	deposits, err := parseDepositList(text)
+	if err == nil && len(deposits) == 0 {
 		return nil, errors.New("the file has no deposits")
 	}
-	deposits := make([]validator.DepositData, len(entries))
-	for i, e := range entries {
-		amount, err := e.Amount.Int64()
-		if err != nil || amount < 1 || e.Pubkey == "" || e.Credentials == "" || e.Signature == "" {
-			return nil, fmt.Errorf(
-				"entry %d: expected pubkey, withdrawal_credentials, signature, and amount as a whole number of gwei",
-				i+1)
+	return deposits, err
+}
+
+// parseDepositList checks each entry before it decodes the next. An empty entry has 3 bytes in the
+// file, and would take more than 200 in memory.
+func parseDepositList(text []byte) (deposits []validator.DepositData, _ error) {
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	if _, err := decoder.Token(); err != nil {
+		return nil, textfile.JSONError(err, text)
+	}
+	for decoder.More() {
+		var raw json.RawMessage
+		var entry depositEntry
+		err := decoder.Decode(&raw)
+		if err == nil {
+			err = json.Unmarshal(raw, &entry)
 		}
-		deposits[i], err = parseDepositData(wire.DepositData{
-			Pubkey:                strings.ToLower(e.Pubkey),
-			WithdrawalCredentials: strings.ToLower(e.Credentials),
-			AmountGwei:            amount,
-			Signature:             strings.ToLower(e.Signature),
-		})
+		if wrong, is := errors.AsType[*json.UnmarshalTypeError](err); is {
+			wrong.Offset += decoder.InputOffset() - int64(len(raw))
+		}
 		if err != nil {
-			return nil, fmt.Errorf("entry %d: %w", i+1, err)
+			return nil, textfile.JSONError(err, text)
 		}
+		deposit, err := entry.parse()
+		if err != nil {
+			return nil, fmt.Errorf("entry %d: %w", len(deposits)+1, err)
+		}
+		deposits = append(deposits, deposit)
 	}
 	return deposits, nil
+}
+
+type depositEntry struct {
+	Pubkey      string      `json:"pubkey"`
+	Credentials string      `json:"withdrawal_credentials"`
+	Amount      json.Number `json:"amount"`
+	Signature   string      `json:"signature"`
+}
+
+func (e depositEntry) parse() (validator.DepositData, error) {
+	amount, err := e.Amount.Int64()
+	if err != nil || amount < 1 || e.Pubkey == "" || e.Credentials == "" || e.Signature == "" {
+		return validator.DepositData{}, errors.New(
+			"expected pubkey, withdrawal_credentials, signature, and amount as a whole number of gwei")
+	}
+	return parseDepositData(wire.DepositData{
+		Pubkey:                strings.ToLower(e.Pubkey),
+		WithdrawalCredentials: strings.ToLower(e.Credentials),
+		AmountGwei:            amount,
+		Signature:             strings.ToLower(e.Signature),
+	})
 }
 
 // checkOwner fails if the withdrawal address of a deposit differs from the pool's. The pool's owner
