@@ -27,7 +27,13 @@ func (s *Service) previewExit(c *httpserver.Call) (httpserver.Answer, error) {
 	if s.cfg.Beacon == nil {
 		return httpserver.Answer{}, errNoBeaconNode()
 	}
-	preview, _, err := s.planExit(c, chain, validator.PublicKey(key.GetPubkey()), beacon.TryQueue)
+	pubkey := validator.PublicKey(key.GetPubkey())
+	found, err := s.lookUpValidator(c, beacon.TryQueue, pubkey)
+	if err != nil {
+		return httpserver.Answer{}, beaconProblem(err)
+	}
+	s.exitGroups.add([]validator.PublicKey{pubkey})
+	preview, _, err := s.planExit(c, chain, pubkey, found[pubkey])
 	if err != nil {
 		return httpserver.Answer{}, err
 	}

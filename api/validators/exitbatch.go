@@ -15,7 +15,12 @@ import (
 const maxExitBatch = 500
 
 func (s *Service) previewExits(c *httpserver.Call, body wire.ExitBatch) (httpserver.Answer, error) {
-	previews, _, err := s.planExits(c, body, beacon.TryQueue)
+	previews, exits, err := s.planExits(c, body, beacon.TryQueue)
+	pubkeys := make([]validator.PublicKey, len(exits))
+	for i, exit := range exits {
+		pubkeys[i] = exit.pubkey()
+	}
+	s.exitGroups.add(pubkeys)
 	return httpserver.OK(previews), err
 }
 

@@ -31,16 +31,11 @@ func (c Chain) exitEpoch(now time.Time) uint64 {
 	return c.epochAt(now.Add(-time.Duration(c.SlotsPerEpoch*c.SecondsPerSlot) * time.Second / 4))
 }
 
-// planExit looks a validator up on the beacon node. It returns a preview of the validator's exit,
-// and the values to sign.
+// planExit returns a preview of a validator's exit, and the values to sign. v is nil if the chain
+// does not know the key.
 func (s *Service) planExit(
-	c *httpserver.Call, chain *Chain, pubkey validator.PublicKey, use beacon.QueueUse,
+	c *httpserver.Call, chain *Chain, pubkey validator.PublicKey, v *beacon.Validator,
 ) (wire.ExitPreview, exitParams, error) {
-	found, err := s.lookUpValidator(c, use, pubkey)
-	if err != nil {
-		return wire.ExitPreview{}, exitParams{}, beaconProblem(err)
-	}
-	v := found[pubkey]
 	if v == nil {
 		return wire.ExitPreview{}, exitParams{}, errNoValidator(pubkey.String())
 	}
@@ -140,7 +135,13 @@ func (s *Service) resolveExitParams(
 		//nolint:gosec // not negative
 		return exitParams{epoch: chain.exitEpoch(time.Now()), index: uint64(*body.ValidatorIndex), version: given}, nil
 	}
-	preview, params, err := s.planExit(c, chain, pubkey, beacon.RecallQueue)
+	v, err := s.exitGroups.take(pubkey, func(pubkeys []validator.PublicKey) (foundValidators, error) {
+		return s.lookUpValidator(c, beacon.RecallQueue, pubkeys...)
+	})
+	if err != nil {
+		return params, beaconProblem(err)
+	}
+	preview, params, err := s.planExit(c, chain, pubkey, v)
 	switch {
 	case err != nil:
 		return params, err

@@ -183,6 +183,7 @@ type Service struct {
 	poolCounts    poolCounts
 	credentials   credentials.Counter
 	offered       offeredKeys
+	exitGroups    exitGroups
 }
 
 // New creates the service and registers the metrics of validator keys.

@@ -284,7 +284,7 @@ func (e *Exits) Submit(ctx context.Context, x Exit) error {
 	var sending sync.WaitGroup
 	for i, c := range e.nodes.Clients {
 		sending.Go(func() {
-			networkErrs[i] = c.CheckNetwork(ctx)
+			networkErrs[i] = c.RecheckNetwork(ctx)
 			if networkErrs[i] != nil {
 				return
 			}

@@ -38,8 +38,8 @@ type Client struct {
 	// lacksBlindedBlocks is set once the beacon node has turned out not to serve blinded blocks
 	// (blocks without transactions). Later requests then ask for full blocks right away.
 	lacksBlindedBlocks atomic.Bool
-	// onNetwork is set if the last [Client.CheckNetwork] has succeeded.
-	onNetwork atomic.Bool
+	// onNetwork is nil unless the last [Client.CheckNetwork] has succeeded.
+	onNetwork atomic.Pointer[passedCheck]
 }
 
 // NewClient returns a client for cfg.URL without connecting. It needs no Network in cfg.

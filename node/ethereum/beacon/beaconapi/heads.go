@@ -70,7 +70,7 @@ func (n *Nodes) ReadHeads(ctx context.Context) *Heads {
 // passes one now.
 func (c *Client) headOnNetwork(ctx context.Context) (uint64, error) {
 	slot, err := c.SyncedHead(ctx)
-	if err == nil && !c.onNetwork.Load() {
+	if err == nil && c.onNetwork.Load() == nil {
 		err = c.CheckNetwork(ctx)
 	}
 	return slot, err

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -89,8 +90,9 @@ func CheckVerified(optimistic *bool) error {
 
 // CheckNetwork returns an error that wraps [ErrForeign] if the beacon node has another deposit
 // contract, chain ID or genesis.
-func (c *Client) CheckNetwork(ctx context.Context) (err error) {
-	defer func() { c.onNetwork.Store(err == nil) }()
+func (c *Client) CheckNetwork(ctx context.Context) error {
+	var passed *passedCheck
+	defer func() { c.onNetwork.Store(passed) }()
 	contract, err := Ask[contractAnswer](ctx, c, http.MethodGet, "/eth/v1/config/deposit_contract", nil)
 	if err != nil {
 		return err
@@ -98,7 +100,7 @@ func (c *Client) CheckNetwork(ctx context.Context) (err error) {
 	if err := sameContract(c.Config.Network, contract); err != nil {
 		return c.mentionReset(err)
 	}
-	genesis, err := Ask[genesisAnswer](ctx, c, http.MethodGet, "/eth/v1/beacon/genesis", nil)
+	genesis, err := c.readGenesis(ctx)
 	if err != nil {
 		return err
 	}
@@ -108,7 +110,34 @@ func (c *Client) CheckNetwork(ctx context.Context) (err error) {
 	if expected := c.Config.GenesisTime; expected != 0 && uint64(genesis.Data.Time) != expected {
 		return fmt.Errorf("%w: genesis time %d, expected %d", ErrForeign, genesis.Data.Time, expected)
 	}
+	passed = &passedCheck{genesis: genesis, at: time.Now()}
 	return nil
+}
+
+func (c *Client) readGenesis(ctx context.Context) (genesisAnswer, error) {
+	return Ask[genesisAnswer](ctx, c, http.MethodGet, "/eth/v1/beacon/genesis", nil)
+}
+
+// passedCheck is a successful [Client.CheckNetwork].
+type passedCheck struct {
+	genesis genesisAnswer
+	at      time.Time
+}
+
+// contractCheckTTL is how long [Client.RecheckNetwork] assumes that a beacon node with the same
+// genesis has the same deposit contract and chain ID.
+const contractCheckTTL = 4 * time.Second
+
+// RecheckNetwork is [Client.CheckNetwork] with one request in place of two, for calls in quick
+// succession. It always reads the genesis, which identifies the beacon chain.
+func (c *Client) RecheckNetwork(ctx context.Context) error {
+	if passed := c.onNetwork.Load(); passed != nil && time.Since(passed.at) < contractCheckTTL {
+		genesis, err := c.readGenesis(ctx)
+		if err != nil || genesis == passed.genesis {
+			return err
+		}
+	}
+	return c.CheckNetwork(ctx)
 }
 
 // mentionReset adds to an [ErrForeign] that a reset of the network may be the cause. It does so
