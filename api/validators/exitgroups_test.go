@@ -3,18 +3,18 @@ package validators
 import (
 	"io"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
 func TestExitsOfAGroupShareRecentLookups(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		var groups exitGroups
 		var failure error
 		// asked returns the number of keys that the beacon node is asked about for one exit.
@@ -41,7 +41,7 @@ func TestExitsOfAGroupShareRecentLookups(t *testing.T) {
 		groups.add([]validator.PublicKey{{3}})
 		require.Equal(t, 1, asked(3), "another command has previewed it")
 
-		time.Sleep(groupLookupTTL)
+		time.Sleep(groupLookupTTL) //nolint:forbidigo // virtual time
 		failure = io.EOF
 		require.Equal(t, 4, asked(4))
 		failure = nil

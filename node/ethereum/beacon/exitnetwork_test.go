@@ -3,13 +3,13 @@ package beacon
 import (
 	"net/http"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
+	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
 func TestEveryExitChecksTheNetworkWithOneRequest(t *testing.T) {
@@ -22,10 +22,10 @@ func TestEveryExitChecksTheNetworkWithOneRequest(t *testing.T) {
 		},
 		"only another chain ID, a slot later": func(n *beacontest.Node) {
 			n.Network.ChainID++
-			time.Sleep(12 * time.Second)
+			time.Sleep(12 * time.Second) //nolint:forbidigo // virtual time
 		},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		timetest.Run(t, func(t *testing.T) {
 			n := beacontest.New(t, testNetwork)
 			e, err := NewExits(
 				beaconapi.Config{URL: "http://beacon.test", Network: testNetwork, HTTP: &http.Client{Transport: n}})
