@@ -86,13 +86,18 @@ func (c *localCluster) connect(ctx context.Context) error {
 	return poll(ctx, startTimeout, func() bool { return c.allReady(ctx, c.File) })
 }
 
+// offlineCommand takes no flags for a connection.
+const offlineCommand = "deposit-data"
+
 // command prepares a client command that runs as an admin.
 func (c *localCluster) command(ctx context.Context, args ...string) (*exec.Cmd, error) {
 	f, err := c.ReadFile()
 	if err != nil {
 		return nil, err
 	}
-	args = append(args, "--server", strings.Join(f.Servers(), ","), "--token-file", f.AdminTokenFile)
+	if args[0] != offlineCommand {
+		args = append(args, "--server", strings.Join(f.Servers(), ","), "--token-file", f.AdminTokenFile)
+	}
 	cmd := exec.CommandContext(ctx, filepath.Join(c.bin, "keysteward"), args...) //nolint:gosec // our own binary
 	cmd.Stderr = os.Stderr
 	return cmd, nil

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -119,6 +120,9 @@ func (c *localCluster) measureAllocate(ctx context.Context, load keystoreLoad, r
 	}, nil
 }
 
+// shownMessageBytes is how much of a failed command's standard error is shown.
+const shownMessageBytes = 1000
+
 // measureCommand runs a client command. It samples the memory, because the peak that Linux reports
 // for a child that has ended can be the parent's peak. The memory is 0 without /proc.
 func (c *localCluster) measureCommand(ctx context.Context, args []string) (cost commandCost, err error) {
@@ -126,6 +130,8 @@ func (c *localCluster) measureCommand(ctx context.Context, args []string) (cost 
 	if err != nil {
 		return cost, err
 	}
+	var messages bytes.Buffer
+	cmd.Stderr = &messages
 	start := time.Now()
 	if err := cmd.Start(); err != nil {
 		return cost, fmt.Errorf("start keysteward %s: %w", args[0], err)
@@ -139,7 +145,8 @@ func (c *localCluster) measureCommand(ctx context.Context, args []string) (cost 
 			cost.peakMiB = max(cost.peakMiB, resident)
 		case err := <-ended:
 			if err != nil {
-				return cost, fmt.Errorf("keysteward %s: %w", args[0], err)
+				last := messages.Bytes()[max(0, messages.Len()-shownMessageBytes):]
+				return cost, fmt.Errorf("keysteward %s: %w: %s", args[0], err, last)
 			}
 			cost.elapsed = time.Since(start)
 			cost.processor = cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()

@@ -36,6 +36,8 @@ type options struct {
 	poolKeys  int
 	imported  int
 
+	commandKeys string
+
 	only       string
 	tool       string
 	rounds     int
@@ -69,6 +71,12 @@ func main() {
 		"repetitions of each failure, such as a killed leader or a disk that hangs")
 	flag.IntVar(&o.poolKeys, "stock", 500, "deposited keys in the pool before measuring")
 	flag.IntVar(&o.imported, "imported", 1000, "keystores to import")
+	flag.StringVar(
+		&o.commandKeys,
+		"command-keys",
+		"500,5000",
+		"comma-separated numbers of keys in the section commands",
+	)
 	flag.StringVar(&o.only, "only", "", "all, or comma-separated sections to measure: "+sectionNames())
 	flag.StringVar(&o.kubernetes, "kubernetes", "scripts/kubernetes", "script that starts a Kubernetes")
 	flag.StringVar(&o.tool, "tool", "scripts/tool", "script that builds etcd and its load generator")

@@ -87,6 +87,13 @@ var sections = []section{
 	}, func(ctx context.Context, b *bench) error {
 		return b.withCluster(ctx, func(c *localCluster) ([]figure, error) { return c.measureImport(ctx, b.imported) })
 	}},
+	{"commands", func(o options) string {
+		return "commands for lists of keys, lookups and deposit data, each beside a floor; keys: " + o.commandKeys
+	}, measureCommands},
+	{"stake-commands", func(o options) string {
+		return fmt.Sprintf("deposits verify and stake changes with %d keys", o.poolKeys)
+	}, measureStakeCommands},
+	{"cloud-commands", fixedText(fmt.Sprintf("commands for %d clouds", cloudsPerServer)), measureCloudCommands},
 	{"clouds", func(o options) string {
 		return fmt.Sprintf("certificates of one cloud, and of %d concurrently", o.clouds)
 	}, func(ctx context.Context, b *bench) error {
