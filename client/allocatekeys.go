@@ -226,7 +226,7 @@ var errNotBootstrapped = errors.New("the cluster is not bootstrapped yet")
 // awaitClusterID waits until the cluster is bootstrapped and returns its ID. Secrets are bound to
 // this ID, so the client rejects answers with another ID from then on.
 func (c *Client) awaitClusterID(ctx context.Context, retryOptions call) (string, error) {
-	ctx, cancel := c.limitWait(ctx)
+	ctx, cancel := c.limitWait(ctx, 0)
 	defer cancel()
 	for {
 		cluster, _, err := c.clusterAndServer(ctx, retryOptions)

@@ -112,7 +112,7 @@ const previewTime = 3 * time.Second
 func (c *Client) ActWith(
 	ctx context.Context, project, cloud string, action CloudAction, o ActOptions,
 ) (wire.LogicalCloudStatus, error) {
-	ctx, cancel := c.limitWait(ctx)
+	ctx, cancel := c.limitWait(ctx, 0)
 	defer cancel()
 	began := c.config.Clock.Now()
 	before, err := c.cloudStatus(ctx, project, cloud)
@@ -196,7 +196,7 @@ func (c *Client) AwaitCloud(
 	done func(wire.LogicalCloudStatus) bool,
 	onStatus func(wire.LogicalCloudStatus),
 ) (wire.LogicalCloudStatus, error) {
-	ctx, cancel := c.limitWait(ctx)
+	ctx, cancel := c.limitWait(ctx, 0)
 	defer cancel()
 	var last wire.LogicalCloudStatus
 	pauses := sleep.Backoff(firstStatusPause, statusPause)

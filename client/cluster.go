@@ -118,7 +118,7 @@ func (c *Client) clusterAndServer(ctx context.Context, q call) (wire.Cluster, *u
 // Ready returns the readiness of the first server that is ready. If no server is ready, it returns
 // the last answer, and no error.
 func (c *Client) Ready(ctx context.Context) (wire.Readiness, error) {
-	ctx, cancel := c.limitWait(ctx)
+	ctx, cancel := c.limitWait(ctx, 0)
 	defer cancel()
 	q := call{method: http.MethodGet, path: pathReady}
 	var answer wire.Readiness

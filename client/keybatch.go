@@ -139,7 +139,14 @@ func (b keyBatch[T]) requestFailure(keys []T, err error, uncertain map[string]bo
 func (b keyBatch[T]) send(
 	ctx context.Context, c *Client, keys []T, uncertain map[string]bool,
 ) ([]wire.KeyResult, error) {
-	r, err := c.do(ctx, call{method: http.MethodPost, path: b.path, json: b.body(keys), wait: wire.BatchTime})
+	r, err := c.do(ctx, call{
+		method: http.MethodPost, path: b.path, json: b.body(keys), wait: wire.BatchTime, work: wire.BatchTime,
+	})
+	if r.uncertain {
+		for _, key := range keys {
+			uncertain[canonicalPubkey(b.pubkey(key))] = true
+		}
+	}
 	if err != nil {
 		return nil, explainMissingRoute(err)
 	}
@@ -155,11 +162,6 @@ func (b keyBatch[T]) send(
 	for i, result := range results {
 		if pubkey := b.pubkey(keys[i]); result.Pubkey != canonicalPubkey(pubkey) {
 			return nil, fmt.Errorf("%w: got a result for key %.100q, expected key %s", ErrAnswer, result.Pubkey, pubkey)
-		}
-	}
-	if r.uncertain {
-		for _, key := range keys {
-			uncertain[canonicalPubkey(b.pubkey(key))] = true
 		}
 	}
 	return results, nil

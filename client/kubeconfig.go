@@ -109,7 +109,7 @@ func (o KubeconfigOptions) describe() string {
 // instantiated, or that users cannot log in to one of its clusters. A Problem of type
 // certificate-refused means that Kubernetes issued no certificate.
 func (c *Client) Kubeconfig(ctx context.Context, o KubeconfigOptions) (Kubeconfig, error) {
-	ctx, cancel := c.limitWait(ctx)
+	ctx, cancel := c.limitWait(ctx, 0)
 	defer cancel()
 	text, _, err := c.kubeconfig(ctx, o)
 	return text, err
@@ -174,7 +174,7 @@ func (c *Client) CertificateSerial(ctx context.Context, o KubeconfigOptions) (st
 func (c *Client) AwaitKubeconfig(
 	ctx context.Context, o KubeconfigOptions, progress func(wire.PendingKubeconfig),
 ) (Kubeconfig, error) {
-	ctx, cancel := c.limitWait(ctx)
+	ctx, cancel := c.limitWait(ctx, 0)
 	defer cancel()
 	var last *KubeconfigPendingError
 	for {

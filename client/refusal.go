@@ -97,7 +97,7 @@ func (c *Client) rankRefusal(f refusal) refusalRank {
 // accept it.
 func (c *Client) mayBeServerSpecific(q call, f refusal) bool {
 	status := f.problem.Status
-	isRead := q.method == http.MethodGet
+	isRead := q.isRead()
 	unknown := status == http.StatusNotFound || status == http.StatusMethodNotAllowed
 	unknownOrForbidden := unknown || status == http.StatusForbidden
 	switch rank := c.rankRefusal(f); {

@@ -90,7 +90,7 @@ func (c *Client) do(ctx context.Context, q call) (reply, error) {
 	ctx = ensureRequestID(ctx)
 	if q.stream == nil && !q.retryForever {
 		var cancel context.CancelFunc
-		ctx, cancel = c.limitWait(ctx)
+		ctx, cancel = c.limitWait(ctx, q.work)
 		defer cancel()
 	}
 	q.began = time.Now()
@@ -435,11 +435,11 @@ func retryAfter(header http.Header) time.Duration {
 }
 
 // limitWait applies Config.WaitTimeout to a context.
-func (c *Client) limitWait(ctx context.Context) (context.Context, context.CancelFunc) {
+func (c *Client) limitWait(ctx context.Context, extra time.Duration) (context.Context, context.CancelFunc) {
 	if c.config.WaitTimeout <= 0 {
 		return ctx, func() {}
 	}
-	return context.WithTimeout(ctx, c.config.WaitTimeout)
+	return context.WithTimeout(ctx, c.config.WaitTimeout+extra)
 }
 
 // retryDeadline returns when a call must stop trying. The context of a streamed transfer does not

@@ -149,7 +149,7 @@ func (c *Client) urlOf(n wire.Node) *url.URL {
 
 // askMember sends a request to one member and follows no redirect.
 func askMember[T any](ctx context.Context, c *Client, member *url.URL, q call) (T, error) {
-	ctx, cancel := c.limitWait(ctx)
+	ctx, cancel := c.limitWait(ctx, 0)
 	defer cancel()
 	var none T
 	r, err := c.send(ctx, requestURL(member, q), q)

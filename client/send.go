@@ -73,6 +73,8 @@ type call struct {
 	began time.Time
 	// maxPause lowers Config.BackoffMax for this call, unless it is zero.
 	maxPause time.Duration
+	// work is how long the server may be busy with the request. It is added to Config.WaitTimeout.
+	work time.Duration
 	// token is set for one request, by Client.withToken.
 	token Token
 }

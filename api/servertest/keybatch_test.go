@@ -120,8 +120,12 @@ func TestEachKeyCountsTowardTheRateLimitOfALimitedCaller(t *testing.T) {
 	const perSecond = 50
 	withFakeTime(t, func(h *harness) {
 		keys := h.quarantined("a", 500)
+		owner := h.ofPool("a")
 		began := time.Now()
-		done := len(h.batch("confirm-stopped", wire.StoppedKeys{Keys: keys}, h.ofPool("a")))
+		done := len(h.batch("confirm-stopped", wire.StoppedKeys{Keys: keys}, owner))
+		for range perSecond - 1 {
+			require.Equal(h, http.StatusOK, h.get("/v1/signing/pauses", owner).Code, "the batch leaves a reserve")
+		}
 		require.LessOrEqual(h, float64(done), perSecond*(4+time.Since(began).Seconds())+1)
 		require.Greater(h, done, 4*perSecond, "the batch waits for the limit")
 		require.Less(h, done, len(keys), "the batch ends in time")

@@ -84,6 +84,26 @@ func TestBatchContinuesAfterShortAndLostAnswers(t *testing.T) {
 	}
 }
 
+func TestRefusalAfterALostAnswerLeavesTheKeysInDoubt(t *testing.T) {
+	t.Parallel()
+	cluster, keys := withImportedKeys(t, 4)
+	var attempts atomic.Int32
+	cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
+		switch {
+		case r.URL.Path != "/v1/keys/retire":
+			return false
+		case attempts.Add(1) == 1:
+			cluster.Serve(node, httptest.NewRecorder(), r)
+			clienttest.Problem(w, http.StatusServiceUnavailable, "outcome-unknown", "who knows")
+		default:
+			clienttest.Problem(w, http.StatusForbidden, "forbidden", "no longer")
+		}
+		return true
+	}
+	got := at(cluster).run(t, append([]string{"keys", "retire", "--force", "--reason", "x"}, keys...)...)
+	require.Regexp(t, `at least 0 of 4 keys retired: .*\(and 3 more\).*unknown.*keys list --state retired`, got.err)
+}
+
 func TestStaleFenceCountsAsConfirmedOnlyIfALostAnswerExplainsIt(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

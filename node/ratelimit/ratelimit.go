@@ -43,15 +43,18 @@ func (b *Buckets) Take(name string, now time.Time) (wait time.Duration) {
 	if l.AllowN(now, 1) {
 		return 0
 	}
-	return timeUntilToken(l, now)
+	return timeUntil(l, 1, now)
 }
 
 // Empty returns how long to wait for a token, or 0 if there is one. It does not take the token.
-func (b *Buckets) Empty(name string, now time.Time) time.Duration {
+func (b *Buckets) Empty(name string, now time.Time) time.Duration { return b.Until(name, 1, now) }
+
+// Until returns how long it takes until the named bucket has so many tokens, or 0 if it has them.
+func (b *Buckets) Until(name string, tokens int, now time.Time) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if l := b.byKey[name]; l != nil {
-		return timeUntilToken(l, now)
+		return timeUntil(l, tokens, now)
 	}
 	return 0
 }
@@ -91,9 +94,8 @@ func (b *Buckets) Len() int {
 	return len(b.byKey)
 }
 
-// timeUntilToken returns how long it takes until the limiter has a token, or 0 if it has one now.
-func timeUntilToken(l *rate.Limiter, now time.Time) time.Duration {
-	missing := 1 - l.TokensAt(now)
+func timeUntil(l *rate.Limiter, tokens int, now time.Time) time.Duration {
+	missing := float64(tokens) - l.TokensAt(now)
 	if missing <= 0 {
 		return 0
 	}

@@ -95,7 +95,7 @@ func (f *confirmStoppedFlags) run(
 	done, err := f.confirmAll(ctx, c, keys, func(done int) { m.Show("keys confirmed", done, len(keys)) })
 	m.Close()
 	if err != nil {
-		return fmt.Errorf("confirmed %d of %s: %w", done, format.Plural(len(keys), "key"), err)
+		return fmt.Errorf("confirmed %s of %s: %w", countDone(done, err), format.Plural(len(keys), "key"), err)
 	}
 	outlook := describeQuarantine(ctx, c, keys, a.Now(), result)
 	f.Done(cmd, result, "%s confirmed; %s", format.Plural(len(keys), "key"), outlook)

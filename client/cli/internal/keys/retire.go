@@ -88,7 +88,7 @@ func (f *retireFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	}
 	err = f.retire(ctx, cmd, c, check.Pubkeys)
 	if err != nil && len(keys) > 1 {
-		return fmt.Errorf("%d of %d keys retired: %w", len(f.retired), len(keys), err)
+		return fmt.Errorf("%s of %d keys retired: %w", countDone(len(f.retired), err), len(keys), withListHint(err))
 	}
 	if err != nil {
 		return err

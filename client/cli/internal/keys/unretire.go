@@ -66,7 +66,7 @@ func (f *unretireFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 	}
 	err = f.unretire(ctx, cmd, c, keys)
 	if err != nil && len(keys) > 1 {
-		return fmt.Errorf("%d of %d keys done: %w", len(f.keys), len(keys), err)
+		return fmt.Errorf("%s of %d keys done: %w", countDone(len(f.keys), err), len(keys), withListHint(err))
 	}
 	return err
 }
