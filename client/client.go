@@ -38,6 +38,9 @@ type Client struct {
 	leader *url.URL
 	// askLast has the origins that have not answered since they were silent, the latest one last.
 	askLast []string
+	// silences counts how often in a row an origin was silent. It lacks those that have neither
+	// answered nor been silent.
+	silences map[string]int
 	// forwardUntil is when the client stops asking followers to forward its requests.
 	forwardUntil time.Time
 	// clusterID is the cluster's ID, once it is known.
@@ -64,6 +67,7 @@ func New(config Config) (*Client, error) {
 		silentAfter:     silentAfter,
 		fences:          map[podID]int64{},
 		clusterByOrigin: map[string]string{},
+		silences:        map[string]int{},
 	}
 	var err error
 	c.servers, c.transport, err = c.config.Open()

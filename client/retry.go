@@ -194,10 +194,11 @@ func (c *Client) round(ctx context.Context, s *callState) (r reply, done bool, e
 			return r, true, s.timeoutError(ctx.Err())
 		}
 		deferred := c.deferRefusal(s, server, r, err)
-		if s.record(origin(server), r, err) && !deferred {
+		lacksToken := errors.Is(err, ErrToken)
+		if s.record(origin(server), r, err) && !deferred && !lacksToken {
 			return r, true, s.last
 		}
-		if s.uncertain && s.call.once {
+		if lacksToken || (s.uncertain && s.call.once) {
 			return r, true, s.withOutcome(s.last)
 		}
 		c.setLeader(nil)

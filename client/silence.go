@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -96,12 +97,14 @@ func (c *Client) recordSilence(server *url.URL) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.askLast = append(without(c.askLast, server), origin(server))
+	c.silences[origin(server)]++
 }
 
 func (c *Client) recordAnswer(server *url.URL) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.askLast = without(c.askLast, server)
+	c.silences[origin(server)] = 0
 }
 
 func without(origins []string, server *url.URL) []string {
@@ -115,6 +118,29 @@ func (c *Client) silentLast(servers []*url.URL) []*url.URL {
 		return servers
 	}
 	return slices.SortedStableFunc(slices.Values(servers), func(a, b *url.URL) int {
-		return slices.Index(c.askLast, origin(a)) - slices.Index(c.askLast, origin(b))
+		return cmp.Or(c.doubt(a)-c.doubt(b), slices.Index(c.askLast, origin(a))-slices.Index(c.askLast, origin(b)))
 	})
+}
+
+// doubt is higher for a server that is less likely to answer. One slow answer does not put a
+// configured address behind untried members, which a client behind a load balancer cannot reach.
+// The caller must hold c.mu.
+func (c *Client) doubt(server *url.URL) int {
+	const (
+		working = iota
+		slowOnce
+		untried
+		silent
+	)
+	silences, wasTried := c.silences[origin(server)]
+	isConfigured := slices.ContainsFunc(c.servers, func(u *url.URL) bool { return origin(u) == origin(server) })
+	switch {
+	case !wasTried && !isConfigured:
+		return untried
+	case silences == 0:
+		return working
+	case silences == 1 && isConfigured:
+		return slowOnce
+	}
+	return silent
 }

@@ -217,6 +217,7 @@ func (s *Service) submitExit(c *httpserver.Call, exit plannedExit, timeout time.
 	if reason == nil {
 		return "", nil
 	}
+	s.exitGroups.forget()
 	recordFailedExit(c, exit, reason)
 	if errors.Is(reason, beacon.ErrExitRejected) && isTracked() {
 		drop := &fsmpb.DropRejectedExit{Pubkey: exit.key.GetPubkey()}

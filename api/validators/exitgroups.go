@@ -58,13 +58,27 @@ func (e *exitGroups) take(
 	}
 	began := time.Now()
 	found, err := lookUp(append(others, pubkey))
-	if err == nil && group != nil {
-		e.mu.Lock()
-		defer e.mu.Unlock()
-		group.found = found
-		group.readAt = began
+	if group == nil {
+		return found[pubkey], err
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	group.found = found
+	group.readAt = began
+	if err != nil || time.Since(began) > groupLookupTTL/2 {
+		// Each exit would repeat such a lookup, so the other keys are read one by one.
+		group.found = nil
+		group.pubkeys = nil
 	}
 	return found[pubkey], err
+}
+
+// forget makes all further exits ask the beacon node first. So they are not recorded while no
+// beacon node can take them.
+func (e *exitGroups) forget() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.byKey = nil
 }
 
 // leave removes a key from its group. It returns the key's validator if the group was read

@@ -17,10 +17,12 @@ func TestExitsOfAGroupShareRecentLookups(t *testing.T) {
 	timetest.Run(t, func(t *testing.T) {
 		var groups exitGroups
 		var failure error
+		var slowness time.Duration
 		// asked returns the number of keys that the beacon node is asked about for one exit.
 		asked := func(key byte) (count int) {
 			v, err := groups.take(validator.PublicKey{key}, func(keys []validator.PublicKey) (foundValidators, error) {
 				count = len(keys)
+				time.Sleep(slowness) //nolint:forbidigo // virtual time
 				found := foundValidators{}
 				for _, k := range keys {
 					found[k] = &beacon.Validator{Index: uint64(k[0])}
@@ -45,7 +47,16 @@ func TestExitsOfAGroupShareRecentLookups(t *testing.T) {
 		failure = io.EOF
 		require.Equal(t, 4, asked(4))
 		failure = nil
-		require.Equal(t, 3, asked(5), "a failed lookup is not kept")
-		require.Zero(t, asked(6))
+		require.Equal(t, 1, asked(5), "a failed lookup is neither kept nor repeated")
+
+		groups.add([]validator.PublicKey{{1}, {2}, {3}})
+		require.Equal(t, 3, asked(1))
+		groups.forget()
+		require.Equal(t, 1, asked(2), "an exit has not reached a beacon node")
+
+		groups.add([]validator.PublicKey{{1}, {2}, {3}})
+		slowness = groupLookupTTL
+		require.Equal(t, 3, asked(1))
+		require.Equal(t, 1, asked(2), "a slow lookup is not repeated")
 	})
 }

@@ -23,9 +23,10 @@ func (l *launcher) awaitAttestations(ctx context.Context) error {
 	epoch := time.Duration(chain.SlotsPerEpoch*chain.SecondsPerSlot) * time.Second
 	limited, cancel := context.WithTimeout(ctx, patienceInEpochs*epoch)
 	defer cancel()
+	started := time.Now()
 	err := await.Poll(limited, func() (bool, error) { return l.allKeysHadADuty(), nil })
 	for i := 0; err == nil && i < len(l.config.ports.API); i++ {
-		err = l.awaitNoMissedDuties(limited, i)
+		err = l.awaitNoMissedDuties(limited, i, started)
 	}
 	if err != nil && ctx.Err() == nil {
 		l.console.printf("  The example validators may still miss duties: see keysteward status, and the logs in %s\n",
@@ -51,7 +52,7 @@ func countDuties(log []byte) int { return bytes.Count(log, []byte("\nslot ")) }
 
 // awaitNoMissedDuties waits until node i reports no missed duties of an example validator, neither
 // as an item nor in its verdict.
-func (l *launcher) awaitNoMissedDuties(ctx context.Context, i int) error {
+func (l *launcher) awaitNoMissedDuties(ctx context.Context, i int, started time.Time) error {
 	c, err := l.config.newClient(l.config.tokens.Viewer, l.config.apiURL(i))
 	if err != nil {
 		return err
@@ -63,14 +64,16 @@ func (l *launcher) awaitNoMissedDuties(ctx context.Context, i int) error {
 	}
 	return await.Poll(ctx, func() (bool, error) {
 		overview, err := c.Overview(ctx)
-		isRecovering := slices.ContainsFunc(overview.Grid.Rows, l.isRecovering)
+		isRecovering := slices.ContainsFunc(overview.Grid.Rows, func(row wire.EpochRow) bool {
+			return l.isRecovering(overview.Grid, row, started)
+		})
 		return err == nil && !isRecovering && !slices.ContainsFunc(overview.Attention.Items, missesDuties), nil
 	})
 }
 
 // isRecovering reports whether a row of the example validators has not finished an epoch with all
-// its attestations yet. The verdict counts that epoch, so `keysteward status` could still fail.
-func (l *launcher) isRecovering(row wire.EpochRow) bool {
+// its attestations since they started. Until then, `keysteward status` can still fail.
+func (l *launcher) isRecovering(grid wire.EpochGrid, row wire.EpochRow, started time.Time) bool {
 	o := row.Object
 	isExample := slices.ContainsFunc(l.validators, func(v *process) bool {
 		return o.Namespace == defaultNamespace && o.Name == v.name
@@ -79,9 +82,10 @@ func (l *launcher) isRecovering(row wire.EpochRow) bool {
 	if (!isExample && !isExamplePool) || o.Keys == 0 || o.Health.State == wire.HealthStatePaused {
 		return false
 	}
-	for _, cell := range slices.Backward(row.Cells) {
+	for i, cell := range slices.Backward(row.Cells) {
 		if cell.State != wire.EpochStateRunning {
-			return cell.State != wire.EpochStateDone
+			ended := grid.Start.Add(time.Duration(int64(i+1)*grid.EpochSeconds) * time.Second)
+			return cell.State != wire.EpochStateDone || ended.Before(started)
 		}
 	}
 	return false
