@@ -1275,6 +1275,30 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/StakePreview"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/keys/preview-compounding:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: previewCompounding
+      tags: [deposits]
+      summary: Check the conversion of several validators to compounding credentials
+      description: |
+        Changes nothing. As `/v1/stake-preview` for the consolidation of a validator into itself, for 1 to
+        1,000 keys, with few requests to the beacon node. The whole request fails if a key does not exist,
+        if the validators or the contract's fee cannot be read, or if that fee is too high.
+        Roles: admin, operator.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PublicKeys"}
+      responses:
+        "200":
+          description: A result for each key, in the order of the request.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/CompoundingPreviews"}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/deposits/resume:
     parameters:
       - {$ref: "#/components/parameters/Forward"}
@@ -5785,6 +5809,21 @@ components:
         requestFeeWei: {type: integer, format: int64, description: "The contract's present fee for a request. The transaction offers more. Absent for a top-up."}
         byCluster: {type: boolean, description: The funding account can send the transaction.}
         transaction: {$ref: "#/components/schemas/WalletTransaction"}
+    CompoundingPreviews:
+      type: object
+      additionalProperties: false
+      required: [results]
+      properties:
+        results: {type: array, items: {$ref: "#/components/schemas/CompoundingPreview"}}
+    CompoundingPreview:
+      type: object
+      additionalProperties: false
+      description: Has either a preview or a refusal.
+      required: [pubkey]
+      properties:
+        pubkey: {type: string}
+        preview: {$ref: "#/components/schemas/StakePreview"}
+        refusal: {type: string, description: Why the validator cannot be converted.}
     WalletTransaction:
       type: object
       description: Parameter of eth_sendTransaction. Numbers are hexadecimal.

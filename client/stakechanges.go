@@ -2,9 +2,11 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/keysteward/keysteward/api/wire"
 )
@@ -18,6 +20,27 @@ func (c *Client) PreviewStakeChange(ctx context.Context, op wire.StakeOperation)
 	return doAs[wire.StakePreview](ctx, c, call{
 		method: http.MethodPost, path: "/v1/stake-preview", json: op, wait: beaconWait,
 	})
+}
+
+// PreviewCompounding checks the conversion of 1 to [wire.MaxBatchKeys] validators to compounding
+// credentials. It returns a preview or a refusal for each key, in their order.
+func (c *Client) PreviewCompounding(ctx context.Context, pubkeys []string) ([]wire.CompoundingPreview, error) {
+	answer, err := doAs[wire.CompoundingPreviews](ctx, c, call{
+		method: http.MethodPost,
+		path:   pathKeys + "/preview-compounding",
+		json:   wire.PublicKeys{Pubkeys: pubkeys},
+		wait:   beaconWait,
+	})
+	if err != nil {
+		return nil, explainMissingRoute(err)
+	}
+	answers := func(r wire.CompoundingPreview, pubkey string) bool {
+		return r.Pubkey == canonicalPubkey(pubkey) && (r.Refusal != "" || r.Preview.Transaction.Data != "")
+	}
+	if !slices.EqualFunc(answer.Results, pubkeys, answers) {
+		return nil, fmt.Errorf("%w: expected a preview or a refusal for each of %d keys", ErrAnswer, len(pubkeys))
+	}
+	return answer.Results, nil
 }
 
 // ChangeStake makes the cluster send a top-up, withdrawal or consolidation from its funding

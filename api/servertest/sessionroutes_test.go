@@ -24,7 +24,7 @@ func sessionChanges() []string {
 		"POST /v1/session", "DELETE /v1/session", "POST /sign-in", "POST /sign-out", "POST /actions/{action}",
 		"POST /v1/session/command-line", "POST /sign-in/command-line",
 		"POST /v1/key-checks", "POST /v1/keys/lookup",
-		"POST /v1/exit-previews", "POST /v1/stake-preview",
+		"POST /v1/exit-previews", "POST /v1/stake-preview", "POST /v1/keys/preview-compounding",
 		"POST /v1/keys/missing-deposits", "POST /v1/keys/export-history",
 		"DELETE /v1/allocations/{namespace}/{pod}", "POST /v1/allocations/{namespace}/{pod}/lease",
 		"POST /v1/keys/{pubkey}/confirm-stopped", "POST /v1/keys/{pubkey}/retire",

@@ -63,7 +63,7 @@ func (s *Service) planExits(
 	if err != nil {
 		return previews, nil, err
 	}
-	pubkeys, unknown, err := exitingKeys(c, body.Pubkeys)
+	pubkeys, unknown, err := splitKnownKeys(c, body.Pubkeys, maxExitBatch)
 	if err != nil {
 		return previews, nil, err
 	}
@@ -95,10 +95,12 @@ func (s *Service) planExits(
 	return previews, exits, nil
 }
 
-// exitingKeys looks keys up after confirming that this node is the leader. Keys in pools that the
-// caller has no access to are treated as unknown.
-func exitingKeys(c *httpserver.Call, texts []string) (known []validator.PublicKey, unknown []string, err error) {
-	pubkeys, err := pubkeyList(texts, maxExitBatch)
+// splitKnownKeys looks keys up after confirming that this node is the leader. Keys in pools that
+// the caller has no access to are treated as unknown.
+func splitKnownKeys(
+	c *httpserver.Call, texts []string, limit int,
+) (known []validator.PublicKey, unknown []string, err error) {
+	pubkeys, err := pubkeyList(texts, limit)
 	if err != nil {
 		return nil, nil, err
 	}

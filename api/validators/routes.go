@@ -124,6 +124,8 @@ func (s *Service) Routes() []httpserver.Route {
 		op(get, "/v1/stake-changes/{id}", ownReaders.WithSessions(), reads, getStakeChange),
 		op(put, "/v1/stake-changes/{id}", admins.NoSessions(), onLeader, httpserver.WithBody(s.changeStake)),
 		op(post, "/v1/stake-preview", changers.WithSessions(), onLeader, httpserver.WithBody(s.previewStake)),
+		op(post, "/v1/keys/preview-compounding", changers.WithSessions(), onLeader,
+			httpserver.WithBody(s.previewCompounding)),
 		op(get, "/v1/seed", anyPoolAdmins.WithSessions(), onLeader, s.getSeed),
 		op(put, "/v1/seed", admins.NoSessions(), onLeader, httpserver.WithBody(s.putSeed)),
 	}

@@ -35,7 +35,7 @@ func (s *Service) changeStake(c *httpserver.Call, body wire.StakeOperation) (htt
 	if !fsm.CanPlanAgain(old) && operationOf(old.GetOperation()) == operationOf(op) {
 		return httpserver.OK(stakeChangeOf(old)), nil
 	}
-	v, _, err := s.checkStake(c, op, withoutWarnings)
+	v, _, err := s.checkStake(c, op, withoutWarnings, s.lookUpValidator)
 	if err != nil {
 		return httpserver.Answer{}, stakeProblem(err)
 	}

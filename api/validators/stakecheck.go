@@ -34,21 +34,31 @@ func (s *Service) previewStake(c *httpserver.Call, body wire.StakeOperation) (ht
 	if err := c.Barrier(); err != nil {
 		return httpserver.Answer{}, err
 	}
-	v, warnings, err := s.checkStake(c, op, withWarnings)
+	v, warnings, err := s.checkStake(c, op, withWarnings, s.lookUpValidator)
 	if err != nil {
 		return httpserver.Answer{}, stakeProblem(err)
 	}
 	call, err := s.cfg.Stakes.Call(c.Context(), op, v)
 	if err != nil {
-		refusal := problem.New(problem.WrongState, "%v", err)
-		if errors.Is(err, stake.ErrFeeTooHigh) {
-			refusal.Field = "requestFeeWei"
-		}
-		return httpserver.Answer{}, refusal
+		return httpserver.Answer{}, callProblem(err)
 	}
 	if fsm.EndsValidator(op) {
 		warnings = append(warnings, s.keepRunningWarning(c))
 	}
+	return httpserver.OK(s.previewOf(op, v, call, warnings)), nil
+}
+
+func callProblem(err error) error {
+	refusal := problem.New(problem.WrongState, "%v", err)
+	if errors.Is(err, stake.ErrFeeTooHigh) {
+		refusal.Field = "requestFeeWei"
+	}
+	return refusal
+}
+
+func (s *Service) previewOf(
+	op *fsmpb.StakeOperation, v stake.Validator, call stake.Call, warnings []string,
+) wire.StakePreview {
 	p := wire.StakePreview{
 		RequestFeeWei:         call.FeeWei,
 		WithdrawalCredentials: v.Credentials.String(), Warnings: warnings, ByCluster: s.cfg.Stakes.CanSend(op, v),
@@ -64,10 +74,10 @@ func (s *Service) previewStake(c *httpserver.Call, body wire.StakeOperation) (ht
 		p.BalanceGwei = httpserver.Int(v.BalanceGwei)
 		p.Status = v.Status
 	}
-	if body.Kind != wire.StakeOperationKindTopUp {
+	if op.GetKind() != fsmpb.StakeOperation_KIND_TOP_UP {
 		p.Transaction.From = v.Owner().Hex()
 	}
-	return httpserver.OK(p), nil
+	return p
 }
 
 // keepRunningWarning says until when a validator can have duties if it exits now.
@@ -109,9 +119,14 @@ const (
 	withoutWarnings = false
 )
 
+// validatorLookup is [Service.lookUpValidator], or a function that answers from an earlier call.
+type validatorLookup func(
+	*httpserver.Call, beacon.QueueUse, ...validator.PublicKey,
+) (map[validator.PublicKey]*beacon.Validator, error)
+
 // checkStake checks that an operation is possible, and returns its validator and any warnings.
 func (s *Service) checkStake(
-	c *httpserver.Call, op *fsmpb.StakeOperation, warns bool,
+	c *httpserver.Call, op *fsmpb.StakeOperation, warns bool, lookUp validatorLookup,
 ) (v stake.Validator, warnings []string, err error) {
 	if s.cfg.Stakes == nil {
 		return v, nil, problem.New(problem.WrongState,
@@ -123,7 +138,7 @@ func (s *Service) checkStake(
 	sides := make([]stake.Validator, len(roles))
 	facts := make([]conditions.Facts, len(roles))
 	for i, role := range roles {
-		sides[i], err = s.stakeOf(c, view, pubkeys[i], role)
+		sides[i], err = s.stakeOf(c, view, pubkeys[i], role, lookUp)
 		if err != nil {
 			return v, nil, err
 		}
@@ -177,7 +192,7 @@ func (s *Service) checkQueues(c *httpserver.Call, op *fsmpb.StakeOperation) erro
 // stakeOf returns the validator of a key with its current data from the beacon chain. If there is
 // no beacon node, or the chain does not know the key yet, it uses the cluster's records.
 func (s *Service) stakeOf(
-	c *httpserver.Call, view *fsm.View, key []byte, role conditions.Operation,
+	c *httpserver.Call, view *fsm.View, key []byte, role conditions.Operation, lookUp validatorLookup,
 ) (stake.Validator, error) {
 	pubkey := validator.PublicKey(key)
 	if view.Key(key) == nil {
@@ -192,7 +207,7 @@ func (s *Service) stakeOf(
 		// withdrawals must be checked, even if reading it is slow.
 		use = beacon.RequireQueue
 	}
-	all, err := s.lookUpValidator(c, use, pubkey)
+	all, err := lookUp(c, use, pubkey)
 	if err != nil {
 		return stake.Validator{}, beaconProblem(err)
 	}

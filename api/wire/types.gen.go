@@ -2586,6 +2586,20 @@ type CommitMinute struct {
 	Start    time.Time `json:"start"`
 }
 
+// CompoundingPreview Has either a preview or a refusal.
+type CompoundingPreview struct {
+	Preview StakePreview `json:"preview,omitempty,omitzero"`
+	Pubkey  string       `json:"pubkey"`
+
+	// Refusal Why the validator cannot be converted.
+	Refusal string `json:"refusal,omitempty,omitzero"`
+}
+
+// CompoundingPreviews defines model for CompoundingPreviews.
+type CompoundingPreviews struct {
+	Results []CompoundingPreview `json:"results"`
+}
+
 // Confirmation How a member confirms attestations.
 type Confirmation struct {
 	BeaconNodes []BeaconNodeView `json:"beaconNodes"`
@@ -6662,6 +6676,9 @@ type MissingDepositsJSONRequestBody = PublicKeys
 
 // MoveKeysJSONRequestBody defines body for MoveKeys for application/json ContentType.
 type MoveKeysJSONRequestBody = KeyMove
+
+// PreviewCompoundingJSONRequestBody defines body for PreviewCompounding for application/json ContentType.
+type PreviewCompoundingJSONRequestBody = PublicKeys
 
 // RetireKeysJSONRequestBody defines body for RetireKeys for application/json ContentType.
 type RetireKeysJSONRequestBody = Retirements

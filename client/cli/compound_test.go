@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"net/http"
 	"slices"
@@ -15,6 +16,8 @@ import (
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/node/test/porttest"
 )
+
+const pathPreviewCompounding = "/v1/keys/preview-compounding"
 
 // requestQueue answers the routes of stake changes, which need an execution client. Each request
 // adds 100 gwei to its fee.
@@ -38,23 +41,20 @@ func withRequestQueue(t *testing.T, keys int64) (*clienttest.Cluster, *requestQu
 }
 
 func (q *requestQueue) intercept(_ int, w http.ResponseWriter, r *http.Request) bool {
-	if !strings.HasPrefix(r.URL.Path, "/v1/stake-") {
+	if !strings.HasPrefix(r.URL.Path, "/v1/stake-") && r.URL.Path != pathPreviewCompounding {
 		return false
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	if r.URL.Path == pathPreviewCompounding {
+		q.previewAll(w, r)
+		return true
+	}
 	var op wire.StakeOperation
 	_ = json.NewDecoder(r.Body).Decode(&op)
 	switch id, one := strings.CutPrefix(r.URL.Path, "/v1/stake-changes/"); {
-	case r.Method == http.MethodPost && op.Pubkey == q.inactive:
-		clienttest.Problem(w, http.StatusConflict, "wrong-state", "the validator is pending_queued")
 	case r.Method == http.MethodPost:
-		call := wire.WalletTransaction{From: "0xowner", Data: op.Pubkey, Value: "0x3b9aca00"}
-		clienttest.Answer(w, wire.StakePreview{
-			ByCluster:     op.Pubkey != q.foreign,
-			RequestFeeWei: q.feeWei,
-			Transaction:   call,
-		})
+		clienttest.Answer(w, q.preview(op.Pubkey))
 	case r.Method == http.MethodPut:
 		q.sent = append(q.sent, op.Pubkey)
 		q.feeWei += 100e9
@@ -66,6 +66,78 @@ func (q *requestQueue) intercept(_ int, w http.ResponseWriter, r *http.Request) 
 		clienttest.Answer(w, wire.StakeChangePage{Changes: slices.Collect(maps.Values(q.changes))})
 	}
 	return true
+}
+
+func (q *requestQueue) preview(pubkey string) wire.StakePreview {
+	return wire.StakePreview{
+		ByCluster:     pubkey != q.foreign,
+		RequestFeeWei: q.feeWei,
+		Transaction:   wire.WalletTransaction{From: "0xowner", Data: pubkey, Value: "0x3b9aca00"},
+	}
+}
+
+func (q *requestQueue) previewAll(w http.ResponseWriter, r *http.Request) {
+	var body wire.PublicKeys
+	_ = json.NewDecoder(r.Body).Decode(&body)
+	var answer wire.CompoundingPreviews
+	for _, pubkey := range body.Pubkeys {
+		result := wire.CompoundingPreview{Pubkey: pubkey, Preview: q.preview(pubkey)}
+		if pubkey == q.inactive {
+			result = wire.CompoundingPreview{Pubkey: pubkey, Refusal: "the validator is pending_queued"}
+		}
+		answer.Results = append(answer.Results, result)
+	}
+	clienttest.Answer(w, answer)
+}
+
+func TestCompoundPlansWithOneRequestForEachThousandKeys(t *testing.T) {
+	t.Parallel()
+	cluster, q := withRequestQueue(t, 1)
+	var page wire.KeyPage
+	for i := range 2*wire.MaxBatchKeys + 1 {
+		page.Keys = append(page.Keys, wire.Key{Pubkey: fmt.Sprintf("0x%096x", i), State: wire.KeyStateFree})
+	}
+	q.inactive = page.Keys[wire.MaxBatchKeys].Pubkey
+	cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Path != "/v1/keys" {
+			return q.intercept(node, w, r)
+		}
+		clienttest.Answer(w, page)
+		return true
+	}
+	before := len(cluster.Requests())
+	got := at(cluster).run(t, "deposits", "compound", "--pool", "default", "--dry-run")
+	require.Contains(t, got.out, "validators: 2000 to send, 1 not possible", got.err)
+	require.Regexp(t, q.inactive+" +refused", got.out)
+	require.Len(t, cluster.Requests()[before:], 5, "the keys, the earlier changes and three previews")
+}
+
+func TestCompoundSendsNothingWithoutAWholePlan(t *testing.T) {
+	t.Parallel()
+	for reason, answer := range map[string]func(http.ResponseWriter){
+		"upgrade all members first": func(w http.ResponseWriter) {
+			clienttest.Problem(w, http.StatusMethodNotAllowed, "method-not-allowed", "only GET")
+		},
+		"no execution client answers": func(w http.ResponseWriter) {
+			clienttest.Problem(w, http.StatusConflict, "wrong-state", "no execution client answers")
+		},
+		"expected a preview or a refusal": func(w http.ResponseWriter) {
+			clienttest.Answer(w, wire.CompoundingPreviews{})
+		},
+	} {
+		cluster, q := withRequestQueue(t, 2)
+		cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
+			if r.URL.Path != pathPreviewCompounding {
+				return q.intercept(node, w, r)
+			}
+			answer(w)
+			return true
+		}
+		got := at(cluster).run(t, "deposits", "compound", "--pool", "default", "--yes")
+		require.NotZero(t, got.code)
+		require.Contains(t, got.err, reason)
+		require.Empty(t, q.sent)
+	}
 }
 
 func TestCompoundWaitsForTheFeeAndSendsNothingTwice(t *testing.T) {

@@ -80,7 +80,7 @@ func NewCall(
 		})
 		return call, err
 	case fsmpb.StakeOperation_KIND_CONSOLIDATION:
-		call.Input = slices.Concat(op.GetPubkey(), op.GetTarget())
+		call.Input = ConsolidationInput(op)
 	default:
 		// An exit is a withdrawal with the amount 0.
 		call.Input = binary.BigEndian.AppendUint64(slices.Clone(op.GetPubkey()), op.GetAmountGwei())
@@ -88,6 +88,11 @@ func NewCall(
 	call.FeeWei, err = readFee(ctx, client, call.To)
 	call.Wei = big.NewInt(max(2*call.FeeWei, minFeeWei))
 	return call, err
+}
+
+// ConsolidationInput returns the only part of a [Call] in which consolidations differ.
+func ConsolidationInput(op *fsmpb.StakeOperation) []byte {
+	return slices.Concat(op.GetPubkey(), op.GetTarget())
 }
 
 // readFee returns a system contract's current fee in wei. The contract returns it when it is called

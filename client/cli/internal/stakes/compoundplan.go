@@ -10,6 +10,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/format"
 )
 
@@ -84,7 +85,8 @@ func (r *compoundRun) makePlan(ctx context.Context, named []string) error {
 			earlier[s.Operation.Pubkey] = append(earlier[s.Operation.Pubkey], s)
 		}
 	}
-	for i, key := range keys {
+	var undecided []*conversion
+	for _, key := range keys {
 		c := &conversion{Pubkey: key.Pubkey}
 		r.plan = append(r.plan, c)
 		switch {
@@ -92,12 +94,17 @@ func (r *compoundRun) makePlan(ctx context.Context, named []string) error {
 			c.Outcome = outcomeCompounding
 		case len(named) == 0 && !canHaveDuties(key):
 			c.Outcome = outcomeLeftOut
-		default:
-			if err := r.planOne(ctx, c, earlier[key.Pubkey]); err != nil {
-				return err
-			}
+		case !r.followEarlier(c, earlier[key.Pubkey]):
+			undecided = append(undecided, c)
 		}
-		r.meter.Show("validators checked", i+1, len(keys))
+	}
+	checked := len(keys) - len(undecided)
+	for batch := range slices.Chunk(undecided, wire.MaxBatchKeys) {
+		if err := r.planBatch(ctx, batch); err != nil {
+			return err
+		}
+		checked += len(batch)
+		r.meter.Show("validators checked", checked, len(keys))
 	}
 	return nil
 }
@@ -109,8 +116,12 @@ func canHaveDuties(key wire.Key) bool {
 
 // selectKeys returns the named keys, or all keys of the pool if none is named.
 func (r *compoundRun) selectKeys(ctx context.Context, named []string) (keys []wire.Key, _ error) {
+	candidates := r.client.Pool(r.pool).Keys(ctx, "")
+	if r.pool == "" && len(named) <= wire.MaxSelected {
+		candidates = r.client.FindKeys(ctx, wire.KeySelection{Pubkeys: named})
+	}
 	byPubkey := make(map[string]wire.Key)
-	for key, err := range r.client.Pool(r.pool).Keys(ctx, "") {
+	for key, err := range candidates {
 		if err != nil {
 			return nil, err
 		}
@@ -135,32 +146,43 @@ func (r *compoundRun) selectKeys(ctx context.Context, named []string) (keys []wi
 	return keys, nil
 }
 
-// planOne decides what to do with one validator. If an earlier request may still succeed, no new
-// request is sent, whatever its ID. A new --id therefore repeats only the requests that have
-// failed.
-func (r *compoundRun) planOne(ctx context.Context, c *conversion, earlier []wire.StakeChange) error {
-	if i := slices.IndexFunc(earlier, maySucceed); i >= 0 {
-		c.updateOutcome(earlier[i])
-		return nil
+// followEarlier takes the outcome from an earlier request, and reports whether it did. If such a
+// request may still succeed, no new one is sent, whatever its ID. A new --id therefore repeats only
+// the requests that have failed.
+func (r *compoundRun) followEarlier(c *conversion, earlier []wire.StakeChange) bool {
+	i := slices.IndexFunc(earlier, maySucceed)
+	if i < 0 && !r.print {
+		i = slices.IndexFunc(earlier, func(s wire.StakeChange) bool { return s.ID == r.changeID(c.Pubkey) })
 	}
-	id := strings.TrimSuffix(defaultChangeID(compoundingOperation(c.Pubkey))+"-"+r.id, "-")
-	if i := slices.IndexFunc(earlier, func(s wire.StakeChange) bool { return s.ID == id }); i >= 0 && !r.print {
+	if i >= 0 {
 		c.updateOutcome(earlier[i])
-		return nil
 	}
-	var err error
-	c.preview, err = r.preview(ctx, c.Pubkey)
-	switch reason, refused := refusalOf(err); {
-	case refused:
-		c.refuse("%s", reason)
-	case err != nil:
+	return i >= 0
+}
+
+func (r *compoundRun) changeID(pubkey string) string {
+	return strings.TrimSuffix(defaultChangeID(compoundingOperation(pubkey))+"-"+r.id, "-")
+}
+
+// planBatch asks the servers which of the validators can be converted, and by whom.
+func (r *compoundRun) planBatch(ctx context.Context, batch []*conversion) error {
+	pubkeys := kit.Each(batch, func(c *conversion) string { return c.Pubkey })
+	results, err := askBelowFeeLimit(ctx, r, r.client.PreviewCompounding, pubkeys)
+	if err != nil {
 		return err
-	case r.print || !c.preview.ByCluster:
-		c.Outcome = outcomePrint
-		c.Detail = "from " + c.preview.Transaction.From
-	default:
-		c.Outcome = outcomeSend
-		c.ID = id
+	}
+	for i, c := range batch {
+		c.preview = results[i].Preview
+		switch {
+		case results[i].Refusal != "":
+			c.refuse("%s", results[i].Refusal)
+		case r.print || !c.preview.ByCluster:
+			c.Outcome = outcomePrint
+			c.Detail = "from " + c.preview.Transaction.From
+		default:
+			c.Outcome = outcomeSend
+			c.ID = r.changeID(c.Pubkey)
+		}
 	}
 	return nil
 }

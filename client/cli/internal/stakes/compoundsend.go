@@ -104,11 +104,13 @@ func (r *compoundRun) awaitEach(
 	return nil
 }
 
-// preview asks the servers whether a validator can be converted. Except in a dry run, it waits
-// while the servers refuse because the contract's fee is too high.
-func (r *compoundRun) preview(ctx context.Context, pubkey string) (wire.StakePreview, error) {
+// askBelowFeeLimit asks the servers for a preview. Except in a dry run, it waits while they refuse
+// because the contract's fee is too high.
+func askBelowFeeLimit[Q, A any](
+	ctx context.Context, r *compoundRun, preview func(context.Context, Q) (A, error), question Q,
+) (A, error) {
 	for {
-		p, err := r.client.PreviewStakeChange(ctx, compoundingOperation(pubkey))
+		p, err := preview(ctx, question)
 		if !isFeeTooHigh(err) || r.dryRun {
 			return p, err
 		}
@@ -121,7 +123,7 @@ func (r *compoundRun) preview(ctx context.Context, pubkey string) (wire.StakePre
 // awaitFee waits until the contract's fee is within --max-request-fee-gwei.
 func (r *compoundRun) awaitFee(ctx context.Context, pubkey string) error {
 	for {
-		p, err := r.preview(ctx, pubkey)
+		p, err := askBelowFeeLimit(ctx, r, r.client.PreviewStakeChange, compoundingOperation(pubkey))
 		if err != nil {
 			return err
 		}
