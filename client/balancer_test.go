@@ -25,11 +25,18 @@ func TestOneSlowAnswerDoesNotLeadToUnreachableMembers(t *testing.T) {
 		c, _ := connect(t, cluster, func(config *Config) { config.Servers = cluster.URLs()[:1] })
 		_, err := c.Cluster(t.Context())
 		require.NoError(t, err)
-		slowOnce := silent(0, 1)
+		slowOnce := silent(0, 2)
 		cluster.Intercept = func(at int, w http.ResponseWriter, r *http.Request) bool {
 			return slowOnce(at, w, r) || (at != 0 && silent(at, 1)(at, w, r))
 		}
-		require.Equal(t, 1, failuresUntilSuccess(t, c, time.Second))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		var together sync.WaitGroup
+		for range 2 {
+			together.Go(func() { _, _ = c.Pools(ctx) })
+		}
+		together.Wait()
+		require.Zero(t, failuresUntilSuccess(t, c, time.Second))
 
 		cluster.Lead(1)
 		cluster.Intercept = silent(0, 1<<10)
@@ -70,6 +77,23 @@ func TestFollowLeavesTheConnectionToAStaleNode(t *testing.T) {
 		}
 	})
 	require.Equal(t, "next", last)
+}
+
+func TestCallLeavesTheConnectionToANodeWithoutALeader(t *testing.T) {
+	t.Parallel()
+	cluster := clienttest.Start(t, 1)
+	var first sync.Once
+	var cutOff string
+	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
+		first.Do(func() { cutOff = r.RemoteAddr })
+		if r.RemoteAddr == cutOff {
+			clienttest.Problem(w, http.StatusServiceUnavailable, TypeNoLeader, "cut off")
+		}
+		return r.RemoteAddr == cutOff
+	}
+	c, _ := connect(t, cluster)
+	_, err := c.Pools(t.Context())
+	require.NoError(t, err)
 }
 
 func TestFailingTokenFuncKeepsAnOutcomeUnknown(t *testing.T) {

@@ -38,9 +38,8 @@ type Client struct {
 	leader *url.URL
 	// askLast has the origins that have not answered since they were silent, the latest one last.
 	askLast []string
-	// silences counts how often in a row an origin was silent. It lacks those that have neither
-	// answered nor been silent.
-	silences map[string]int
+	// silences lacks the origins that have neither answered nor been silent.
+	silences map[string]silenceStreak
 	// forwardUntil is when the client stops asking followers to forward its requests.
 	forwardUntil time.Time
 	// clusterID is the cluster's ID, once it is known.
@@ -67,7 +66,7 @@ func New(config Config) (*Client, error) {
 		silentAfter:     silentAfter,
 		fences:          map[podID]int64{},
 		clusterByOrigin: map[string]string{},
-		silences:        map[string]int{},
+		silences:        map[string]silenceStreak{},
 	}
 	var err error
 	c.servers, c.transport, err = c.config.Open()

@@ -124,7 +124,7 @@ func (c *Client) send(ctx context.Context, target *url.URL, q call) (reply, erro
 	case err == nil:
 		c.recordAnswer(target)
 	case wasInTime && wasSilent(ctx, q, sent, err):
-		c.recordSilence(target)
+		c.recordSilence(target, sent)
 	}
 	return r, err
 }

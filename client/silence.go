@@ -92,19 +92,28 @@ func wasSilent(ctx context.Context, q call, sent time.Time, err error) bool {
 	return hadItsTime && errors.Is(ctx.Err(), context.DeadlineExceeded)
 }
 
+// silenceStreak counts how often in a row a server was silent. Requests that waited together count
+// once.
+type silenceStreak struct {
+	count int
+	last  time.Time
+}
+
 // recordSilence makes all calls ask a server after the others, until it answers again.
-func (c *Client) recordSilence(server *url.URL) {
+func (c *Client) recordSilence(server *url.URL, sent time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.askLast = append(without(c.askLast, server), origin(server))
-	c.silences[origin(server)]++
+	if streak := c.silences[origin(server)]; !sent.Before(streak.last) {
+		c.silences[origin(server)] = silenceStreak{count: streak.count + 1, last: time.Now()}
+	}
 }
 
 func (c *Client) recordAnswer(server *url.URL) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.askLast = without(c.askLast, server)
-	c.silences[origin(server)] = 0
+	c.silences[origin(server)] = silenceStreak{}
 }
 
 func without(origins []string, server *url.URL) []string {
@@ -132,14 +141,14 @@ func (c *Client) doubt(server *url.URL) int {
 		untried
 		silent
 	)
-	silences, wasTried := c.silences[origin(server)]
+	streak, wasTried := c.silences[origin(server)]
 	isConfigured := slices.ContainsFunc(c.servers, func(u *url.URL) bool { return origin(u) == origin(server) })
 	switch {
 	case !wasTried && !isConfigured:
 		return untried
-	case silences == 0:
+	case streak.count == 0:
 		return working
-	case silences == 1 && isConfigured:
+	case streak.count == 1 && isConfigured:
 		return slowOnce
 	}
 	return silent

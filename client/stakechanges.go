@@ -29,7 +29,7 @@ func (c *Client) PreviewCompounding(ctx context.Context, pubkeys []string) ([]wi
 		method: http.MethodPost,
 		path:   pathKeys + "/preview-compounding",
 		json:   wire.PublicKeys{Pubkeys: pubkeys},
-		wait:   beaconWait,
+		wait:   5 * beaconWait, // The server makes several lookups in a row.
 	})
 	if err != nil {
 		return nil, explainMissingRoute(err)

@@ -237,11 +237,8 @@ func (it *depositIteration) checkSignatures(ctx context.Context, unchecked []*th
 		return err
 	}
 	for i, f := range unchecked {
-		if len(logs[i]) == 0 && !chain.IsPruned(calls[i].Error) {
-			// The lookup has failed, or a reorg has removed the deposit.
-			if it.chain.MayBePruned(f.BlockNumber) {
-				f.retryAt = it.cfg.Now().Add(retryOldBlocks)
-			}
+		if len(logs[i]) == 0 {
+			it.postpone(f, calls[i].Error)
 			continue
 		}
 		f.signedWithKey = slices.ContainsFunc(logs[i], it.signedDeposit(f))
@@ -254,6 +251,22 @@ func (it *depositIteration) checkSignatures(ctx context.Context, unchecked []*th
 		f.checked = true
 	}
 	return nil
+}
+
+// postpone handles a deposit whose event could not be read. If it is not final, a reorg may have
+// removed it.
+func (it *depositIteration) postpone(f *thirdPartyDeposit, reason error) {
+	if !f.final {
+		return
+	}
+	if f.retryAt.IsZero() {
+		it.log.Warn("cannot check who signed a third-party deposit: the execution client does not return its event",
+			"pubkey", f.key, "transaction", f.TxHash, "block", f.BlockNumber, "error", reason)
+	}
+	f.retryAt = it.cfg.Now()
+	if it.chain.MayBePruned(f.BlockNumber) {
+		f.retryAt = f.retryAt.Add(retryOldBlocks)
+	}
 }
 
 // noteSigned dates and logs a third-party deposit that was signed with the validator's secret key.

@@ -17,6 +17,6 @@ func TestAssignmentsShowRemoteKeys(t *testing.T) {
 		{Keys: []string{"0xaa"}},
 		{Keys: []string{"0xbb"}, RemoteSigner: true},
 	}}
-	require.NoError(t, new(kit.Output).Print(&out, nil, func(g *kit.Grid) { assignmentsTable(g, list) }))
+	require.NoError(t, new(kit.Output).Print(&out, nil, func(g *kit.Grid) { assignmentsTable(g, list, false) }))
 	require.Regexp(t, `PUBLIC KEY +SIGNER\n.*0xaa +keystore\n.*0xbb +remote\n`, out.String())
 }
