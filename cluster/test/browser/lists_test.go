@@ -4,6 +4,7 @@ package browser
 
 import (
 	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -61,7 +62,7 @@ func TestListsFindWhatThePageShows(t *testing.T) {
 	b.open("/assignments?q=" + url.QueryEscape(`"v-1"`))
 	assert.Equal(t, "v-1", b.csvPods())
 
-	for _, q := range []string{shown(0), fmt.Sprintf("%x", pubkey(0)[:3]), fmt.Sprintf("%x", pubkey(0)[45:])} {
+	for _, q := range []string{shown(0), hex.EncodeToString(pubkey(0)[:3]), hex.EncodeToString(pubkey(0)[45:])} {
 		b.open("/assignments?by=key&q=" + url.QueryEscape(q))
 		assert.Equal(t, shown(0), b.all("#keys .pubkey a"), q)
 		b.open("/ui/activity?q=" + url.QueryEscape(q))
@@ -161,8 +162,8 @@ func TestPhoneShowsOwnPercentageAuthorsAndLocalTimes(t *testing.T) {
 	b.must(chromedp.Call(b.ctx, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{
 		TimezoneID: "Asia/Kolkata",
 	}))
-	local := func(number time.Duration) string {
-		return genesis.Add(number * epoch).In(time.FixedZone("", 19800)).Format(time.TimeOnly)
+	local := func(number int) string {
+		return genesis.Add(time.Duration(number) * epoch).In(time.FixedZone("", 19800)).Format(time.TimeOnly)
 	}
 	b.signIn(f.token("auditor"))
 	b.open("/ui/pod?open=core/v-1")

@@ -59,6 +59,8 @@ type scene struct {
 
 // TestWhoIsPaged plays all incidents at once. It mostly waits, so its subtests do not call
 // t.Parallel, which would let only a few of them run.
+//
+//nolint:paralleltest,tparallel // see above
 func TestWhoIsPaged(t *testing.T) {
 	t.Parallel()
 	a := startAlertmanager(t)

@@ -277,7 +277,7 @@ func TestOldDepositForTheNextKeyIsNewWhenItIsFound(t *testing.T) {
 	s.Ask("a", 1)
 	s.runUntilStable(s.controller(), s.Begin())
 	s.deposited(1)
-	later := time.Unix(int64(s.Head().Time), 0).Add(48 * time.Hour) //nolint:gosec // seconds fit
+	later := time.Unix(int64(s.Head().Time), 0).Add(48 * time.Hour)
 	d := s.controller()
 	d.cfg.Now = func() time.Time { return later }
 	s.Ask("b", 1)
@@ -293,7 +293,7 @@ func TestSeedUseKeepsItsTime(t *testing.T) {
 	s.Ask("a", 1)
 	s.runUntilStable(s.controller(), s.Begin())
 	s.deposited(0)
-	made := time.Unix(int64(s.Head().Time), 0) //nolint:gosec // seconds fit
+	made := time.Unix(int64(s.Head().Time), 0)
 	d := s.controller()
 	d.cfg.Now = func() time.Time { return made.Add(48 * time.Hour) }
 	s.runUntilStable(d, s.Begin())

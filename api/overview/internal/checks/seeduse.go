@@ -7,8 +7,11 @@ import (
 )
 
 var SeedUsedElsewhere = &Kind{
-	Code: "seed-used-elsewhere", Severity: critical, Area: wire.AreaDeposits,
-	Alert: "KeystewardSeedUsedElsewhere", Runbook: remedyTable,
+	Code:     "seed-used-elsewhere",
+	Severity: critical,
+	Area:     wire.AreaDeposits,
+	Alert:    "KeystewardSeedUsedElsewhere",
+	Runbook:  remedyTable,
 	When: "a [third-party deposit](../validators/deposits.md#third-party-deposits) that was made or found in the last 24 hours " +
 		"is signed with a key of the seed",
 }
@@ -19,14 +22,16 @@ func seedUseItems(f *facts.Facts) []Item {
 	if !f.IsSeedUseRecent() {
 		return nil
 	}
-	return []Item{{
-		Kind:    SeedUsedElsewhere,
-		Title:   "Another party may have the seed",
-		Since:   f.SeedUse().At,
-		Text:    SeedUseText(f),
-		Action:  "Find out who sent it: keysteward deposits verify lists the transaction. Stop any other cluster with this seed, or validators will be slashed.",
-		Command: "keysteward keys show " + f.SeedUse().Key,
-	}}
+	return []Item{
+		{
+			Kind:    SeedUsedElsewhere,
+			Title:   "Another party may have the seed",
+			Since:   f.SeedUse().At,
+			Text:    SeedUseText(f),
+			Action:  "Find out who sent it: keysteward deposits verify lists the transaction. Stop any other cluster with this seed, or validators will be slashed.",
+			Command: "keysteward keys show " + f.SeedUse().Key,
+		},
+	}
 }
 
 // SeedUseText describes [facts.Facts.SeedUse], which must not be nil.

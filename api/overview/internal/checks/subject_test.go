@@ -2,6 +2,7 @@ package checks
 
 import (
 	"fmt"
+	"strconv"
 	"testing"
 	"time"
 
@@ -66,7 +67,7 @@ func TestSubjectsAreBounded(t *testing.T) {
 	// Each fault is newer than the one before, and has a name that sorts earlier.
 	fail := func(pool string) Subject {
 		n := len(list.items)
-		pod := fmt.Sprint(9999 - n)
+		pod := strconv.Itoa(9999 - n)
 		list.items = append(list.items, Item{
 			Kind: DutiesMissed, Scope: scope.PodInPool("ns", pod, pool), Object: pod,
 			Since: f.At.Add(time.Duration(n) * time.Second),
