@@ -44,29 +44,38 @@ func TestOneSlowAnswerDoesNotLeadToUnreachableMembers(t *testing.T) {
 	})
 }
 
-// A balancer that passes TLS through sends all requests of a connection to one node.
-func TestFollowLeavesTheConnectionToAStaleNode(t *testing.T) {
-	t.Parallel()
+// behindBalancer returns a client of a balancer that passes TLS through, so that all requests of a
+// connection reach one node. The first connection leads to the odd node.
+func behindBalancer(t *testing.T, serve func(w http.ResponseWriter, r *http.Request, isOdd bool)) *Client {
+	t.Helper()
 	var first sync.Once
-	var stale string
+	var odd string
 	balancer := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		first.Do(func() { stale = r.RemoteAddr })
-		switch {
-		case r.URL.Path != "/v1/events":
-			clienttest.Answer(w, wire.Cluster{})
-		case r.RemoteAddr == stale:
-			fmt.Fprint(w, "event: heartbeat\ndata: {\"ageMs\":-1}\n\n")
-		default:
-			fmt.Fprint(w, "event: change\ndata: {\"id\":\"next\"}\n\n")
-		}
+		first.Do(func() { odd = r.RemoteAddr })
+		serve(w, r, r.RemoteAddr == odd)
 	}))
 	balancer.EnableHTTP2 = true
 	balancer.StartTLS()
 	t.Cleanup(balancer.Close)
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: balancer.Certificate().Raw})
-	c, err := New(Config{Servers: []string{balancer.URL}, CA: ca})
+	c, err := New(Config{Servers: []string{balancer.URL}, CA: ca, RequestTimeout: time.Minute})
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
+	return c
+}
+
+func TestFollowLeavesTheConnectionToAStaleNode(t *testing.T) {
+	t.Parallel()
+	c := behindBalancer(t, func(w http.ResponseWriter, r *http.Request, isStale bool) {
+		switch {
+		case r.URL.Path != "/v1/events":
+			clienttest.Answer(w, wire.Cluster{})
+		case isStale:
+			fmt.Fprint(w, "event: heartbeat\ndata: {\"ageMs\":-1}\n\n")
+		default:
+			fmt.Fprint(w, "event: change\ndata: {\"id\":\"next\"}\n\n")
+		}
+	})
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	var last string
@@ -79,19 +88,24 @@ func TestFollowLeavesTheConnectionToAStaleNode(t *testing.T) {
 	require.Equal(t, "next", last)
 }
 
-func TestCallLeavesTheConnectionToANodeWithoutALeader(t *testing.T) {
+func TestCallLeavesABusyConnectionToANodeWithoutALeader(t *testing.T) {
 	t.Parallel()
-	cluster := clienttest.Start(t, 1)
-	var first sync.Once
-	var cutOff string
-	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
-		first.Do(func() { cutOff = r.RemoteAddr })
-		if r.RemoteAddr == cutOff {
+	held := make(chan struct{})
+	c := behindBalancer(t, func(w http.ResponseWriter, r *http.Request, isCutOff bool) {
+		switch {
+		case r.URL.Path == "/v1/seed":
+			close(held)
+			<-r.Context().Done()
+		case isCutOff:
 			clienttest.Problem(w, http.StatusServiceUnavailable, TypeNoLeader, "cut off")
+		default:
+			clienttest.Answer(w, struct{}{})
 		}
-		return r.RemoteAddr == cutOff
-	}
-	c, _ := connect(t, cluster)
+	})
+	var other sync.WaitGroup
+	t.Cleanup(other.Wait)
+	other.Go(func() { _, _ = c.Seed(t.Context()) })
+	<-held
 	_, err := c.Pools(t.Context())
 	require.NoError(t, err)
 }

@@ -57,8 +57,8 @@ func (c *Client) FollowWith(ctx context.Context, options FollowOptions, changed 
 	f.resumeAfter(options.After)
 	q := call{
 		method: http.MethodGet, path: "/v1/events", query: f.query, accept: "text/event-stream",
-		retryForever: true, onRetry: options.Trouble, maxPause: maxFollowPause,
-		stream: &stream{readAnswer: f.read, stallLimit: streamSilentAfter, endsConnection: true},
+		retryForever: true, onRetry: options.Trouble, maxPause: maxFollowPause, endsConnection: true,
+		stream: &stream{readAnswer: f.read, stallLimit: streamSilentAfter},
 	}
 	pauses := c.newBackoff(q)
 	// Each working stream is a call of its own, because a call remembers which servers it has given

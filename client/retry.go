@@ -194,8 +194,7 @@ func (c *Client) round(ctx context.Context, s *callState) (r reply, done bool, e
 			return r, true, s.timeoutError(ctx.Err())
 		}
 		if len(c.servers) == 1 && IsType(err, TypeNoLeader) {
-			// The address may be a load balancer's, where only a new connection reaches another node.
-			c.transport.CloseIdleConnections()
+			s.call.endsConnection = true // The address may be a load balancer's.
 		}
 		deferred := c.deferRefusal(s, server, r, err)
 		lacksToken := errors.Is(err, ErrToken)

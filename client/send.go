@@ -75,6 +75,9 @@ type call struct {
 	maxPause time.Duration
 	// work is how long the server may be busy with the request. It is added to Config.WaitTimeout.
 	work time.Duration
+	// endsConnection keeps later requests off this request's connection. Behind a load balancer,
+	// only a new connection can reach another node.
+	endsConnection bool
 	// token is set for one request, by Client.withToken.
 	token Token
 }
@@ -164,6 +167,7 @@ func (c *Client) request(ctx context.Context, target *url.URL, q call) (*http.Re
 	if err != nil {
 		return nil, fatalError{fmt.Errorf("create request: %w", err)}
 	}
+	request.Close = q.endsConnection
 	request.Header.Set("Accept", cmp.Or(q.accept, mediaJSON)+", application/problem+json")
 	request.Header.Set("User-Agent", c.config.UserAgent)
 	setTraceHeaders(ctx, request.Header)

@@ -19,9 +19,6 @@ type stream struct {
 	openBody func() (content io.ReadCloser, size int64, err error)
 	// stallLimit replaces RequestTimeout, unless it is zero.
 	stallLimit time.Duration
-	// endsConnection keeps later requests off the stream's connection. Behind a load balancer, only
-	// a new connection can reach another node.
-	endsConnection bool
 }
 
 // sendStream sends a request whose body or answer is streamed. RequestTimeout limits how long the
@@ -41,7 +38,6 @@ func (c *Client) sendStream(ctx context.Context, target *url.URL, q call) (reply
 	if err != nil {
 		return reply{}, err
 	}
-	request.Close = q.stream.endsConnection
 	if q.stream.openBody != nil {
 		content, size, err := q.stream.openBody()
 		if err != nil {

@@ -84,7 +84,7 @@ func TestRollingUpgradeOfAClusterThatIsHeldBelowTheFloor(t *testing.T) {
 	r.nodes.Env = nil
 	require.NoError(t, r.nodes.StartNode(t.Context(), 2))
 	require.NoError(t, r.nodes.AwaitReady(t.Context()))
-	require.Equal(t, node.MinFeatureLevel, r.level())
+	r.awaitLevel(node.MinFeatureLevel) // A follower answers from its own state, which can lag.
 	r.restart(1)
 	r.restart(0)
 	r.awaitLevel(fsm.FeatureLevel)

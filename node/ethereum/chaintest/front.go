@@ -138,7 +138,7 @@ func (f *Front) forward(ctx context.Context, backend *Backend, body []byte) (jso
 func (c Call) rewrite(
 	response map[string]json.RawMessage, pruned uint64, change func(Call, json.RawMessage) json.RawMessage,
 ) {
-	if c.isBefore(pruned) {
+	if c.isBefore(pruned, response["result"]) {
 		delete(response, "result")
 		response["error"] = json.RawMessage(prunedError)
 	} else if change != nil && response["result"] != nil {

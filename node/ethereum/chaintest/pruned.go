@@ -32,11 +32,16 @@ func (f *Front) Prune(before uint64) {
 	f.pruned = before
 }
 
-func (c Call) isBefore(block uint64) bool {
+func (c Call) isBefore(block uint64, result json.RawMessage) bool {
 	var filter struct{ FromBlock *hexutil.Uint64 }
 	var number hexutil.Uint64
 	switch c.Method {
 	case "eth_getLogs":
+		// A request by block hash names no number, but its logs do.
+		var logs []struct{ BlockNumber hexutil.Uint64 }
+		if json.Unmarshal(result, &logs) == nil && len(logs) > 0 && uint64(logs[0].BlockNumber) < block {
+			return true
+		}
 		hasStart := json.Unmarshal(c.Params[0], &filter) == nil && filter.FromBlock != nil
 		return hasStart && uint64(*filter.FromBlock) < block
 	case "eth_getBlockByNumber":

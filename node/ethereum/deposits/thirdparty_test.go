@@ -267,6 +267,12 @@ func TestFailedLookupDoesNotMakeASignedDepositATopUp(t *testing.T) {
 	s.runUntilStable(d, leader)
 	requireFound(t, d, 0, 0)
 	s.Front.Forget(func(*types.Log) bool { return true })
+	it := &depositIteration{Controller: d, session: leader, view: leader.View()}
+	require.NoError(t, it.readChain(t.Context()))
+	s.Front.Prune(s.Head().Number.Uint64() + 1)
+	require.NoError(t, it.updateThirdPartyDeposits(t.Context(), leader.View()))
+	require.Empty(t, it.thirdPartyDeposits())
+	s.Front.Prune(0)
 	s.runUntilStable(d, leader)
 	requireFound(t, d, 1, 0)
 }
