@@ -256,8 +256,17 @@ func (it *depositIteration) checkSignatures(ctx context.Context, unchecked []*th
 // postpone warns once of a deposit whose event could not be read, and sets the next attempt.
 func (it *depositIteration) postpone(f *thirdPartyDeposit, reason error) {
 	if f.retryAt.IsZero() {
-		it.log.Warn("cannot check who signed a third-party deposit: the execution client does not return its event, or a reorg has removed it",
-			"pubkey", f.key, "transaction", f.TxHash, "block", f.BlockNumber, "error", reason)
+		it.log.Warn(
+			"cannot check who signed a third-party deposit: the execution client does not return its event, or a reorg has removed it",
+			"pubkey",
+			f.key,
+			"transaction",
+			f.TxHash,
+			"block",
+			f.BlockNumber,
+			"error",
+			reason,
+		)
 	}
 	f.retryAt = it.cfg.Now()
 	if it.chain.MayBePruned(f.BlockNumber) {
