@@ -88,26 +88,30 @@ func TestFollowLeavesTheConnectionToAStaleNode(t *testing.T) {
 	require.Equal(t, "next", last)
 }
 
-func TestCallLeavesABusyConnectionToANodeWithoutALeader(t *testing.T) {
+func TestCallsLeaveTheConnectionToANodeWithoutALeader(t *testing.T) {
 	t.Parallel()
-	held := make(chan struct{})
-	c := behindBalancer(t, func(w http.ResponseWriter, r *http.Request, isCutOff bool) {
-		switch {
-		case r.URL.Path == "/v1/seed":
-			close(held)
-			<-r.Context().Done()
-		case isCutOff:
-			clienttest.Problem(w, http.StatusServiceUnavailable, TypeNoLeader, "cut off")
-		default:
-			clienttest.Answer(w, struct{}{})
+	for _, isBusy := range []bool{false, true} {
+		held := make(chan struct{})
+		c := behindBalancer(t, func(w http.ResponseWriter, r *http.Request, isCutOff bool) {
+			switch {
+			case r.URL.Path == "/v1/seed":
+				close(held)
+				<-r.Context().Done()
+			case isCutOff:
+				clienttest.Problem(w, http.StatusServiceUnavailable, TypeNoLeader, "cut off")
+			default:
+				clienttest.Answer(w, struct{}{})
+			}
+		})
+		c.config.RetryFor = time.Nanosecond // Each call makes one attempt, as with a short deadline.
+		if isBusy {
+			var other sync.WaitGroup
+			t.Cleanup(other.Wait)
+			other.Go(func() { _, _ = c.Seed(t.Context()) })
+			<-held
 		}
-	})
-	var other sync.WaitGroup
-	t.Cleanup(other.Wait)
-	other.Go(func() { _, _ = c.Seed(t.Context()) })
-	<-held
-	_, err := c.Pools(t.Context())
-	require.NoError(t, err)
+		require.LessOrEqual(t, failuresUntilSuccess(t, c, time.Minute), 2, "busy: %t", isBusy)
+	}
 }
 
 func TestFailingTokenFuncKeepsAnOutcomeUnknown(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/keysteward/keysteward/node/outside"
@@ -30,6 +31,8 @@ type Client struct {
 	// silentAfter is how long the client waits for a server before it tries the next one. Only
 	// tests change it.
 	silentAfter time.Duration
+	// endsNextConnection is set by leaveConnection, and cleared by the next request.
+	endsNextConnection atomic.Bool
 
 	mu sync.Mutex
 	// members are the base URLs of the members that a configured server has listed.

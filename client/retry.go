@@ -194,7 +194,7 @@ func (c *Client) round(ctx context.Context, s *callState) (r reply, done bool, e
 			return r, true, s.timeoutError(ctx.Err())
 		}
 		if len(c.servers) == 1 && IsType(err, TypeNoLeader) {
-			s.call.endsConnection = true // The address may be a load balancer's.
+			c.leaveConnection()
 		}
 		deferred := c.deferRefusal(s, server, r, err)
 		lacksToken := errors.Is(err, ErrToken)

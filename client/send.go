@@ -167,7 +167,7 @@ func (c *Client) request(ctx context.Context, target *url.URL, q call) (*http.Re
 	if err != nil {
 		return nil, fatalError{fmt.Errorf("create request: %w", err)}
 	}
-	request.Close = q.endsConnection
+	request.Close = c.endsNextConnection.Swap(false) || q.endsConnection
 	request.Header.Set("Accept", cmp.Or(q.accept, mediaJSON)+", application/problem+json")
 	request.Header.Set("User-Agent", c.config.UserAgent)
 	setTraceHeaders(ctx, request.Header)
@@ -184,6 +184,13 @@ func (c *Client) request(ctx context.Context, target *url.URL, q call) (*http.Re
 		request.Header.Set("Authorization", "Bearer "+string(q.token))
 	}
 	return request, nil
+}
+
+// leaveConnection makes later requests use a new connection, which a load balancer can give to
+// another node. A connection that other calls keep busy ends with the next request.
+func (c *Client) leaveConnection() {
+	c.transport.CloseIdleConnections()
+	c.endsNextConnection.Store(true)
 }
 
 // sendError adds the server's origin to an error. It returns errNoAnswer if RequestTimeout, not the

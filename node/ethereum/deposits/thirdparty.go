@@ -217,6 +217,7 @@ func (it *depositIteration) updateThirdPartyDeposits(ctx context.Context, view *
 				continue
 			}
 			f.final = true
+			f.retryAt = time.Time{} // No reorg explains a failed lookup now, so warn again.
 		}
 		if !f.checked && !it.cfg.Now().Before(f.retryAt) && len(unchecked) < updatePerIteration {
 			unchecked = append(unchecked, f)
