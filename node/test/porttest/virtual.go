@@ -65,6 +65,15 @@ type memoryListener struct {
 // Addr implements net.Listener.
 func (l memoryListener) Addr() net.Addr { return net.TCPAddrFromAddrPort(l.address) }
 
+// Accept implements net.Listener.
+func (l memoryListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return &memoryConn{Conn: conn}, nil
+}
+
 func (n *network) listen(address netip.AddrPort) net.Listener {
 	l := memoryListener{bufconn.Listen(bufferSize), address}
 	n.listeners.Store(address, l)
