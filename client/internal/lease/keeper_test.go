@@ -103,6 +103,9 @@ func (p *pod) Terminate() error {
 func (p *pod) Kill() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.powers != nil {
+		return p.powers
+	}
 	p.killed = p.clock()
 	p.runs = false
 	time.AfterFunc(time.Second, func() {
