@@ -13,7 +13,7 @@ import (
 
 // ErrOldServers is wrapped when the servers lack the route that a call needs. That request has
 // changed nothing.
-var ErrOldServers = errors.New("the servers are older than this program: upgrade all members first")
+var ErrOldServers = errors.New("the servers lack a route that this program needs: upgrade all members first")
 
 // ConfirmKeysStopped does what [Client.ConfirmStoppedWith] does, for any number of keys. See
 // [Client.RetireKeys] for done and for errors.
