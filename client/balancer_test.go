@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"sync"
 	"testing"
 	"time"
@@ -103,7 +104,8 @@ func TestCallsLeaveTheConnectionToANodeWithoutALeader(t *testing.T) {
 				clienttest.Answer(w, struct{}{})
 			}
 		})
-		c.config.RetryFor = time.Nanosecond // Each call makes one attempt, as with a short deadline.
+		c.config.RetryFor = time.Nanosecond                                           // Each call makes one attempt, as with a short deadline.
+		c.members = []*url.URL{{Scheme: "https", Host: porttest.Reserve(t).String()}} // It cannot be reached.
 		if isBusy {
 			var other sync.WaitGroup
 			t.Cleanup(other.Wait)

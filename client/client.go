@@ -31,7 +31,7 @@ type Client struct {
 	// silentAfter is how long the client waits for a server before it tries the next one. Only
 	// tests change it.
 	silentAfter time.Duration
-	// endsNextConnection is set by leaveConnection, and cleared by the next request.
+	// endsNextConnection is set by leaveConnection, and cleared by the next request to that server.
 	endsNextConnection atomic.Bool
 
 	mu sync.Mutex

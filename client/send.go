@@ -167,7 +167,8 @@ func (c *Client) request(ctx context.Context, target *url.URL, q call) (*http.Re
 	if err != nil {
 		return nil, fatalError{fmt.Errorf("create request: %w", err)}
 	}
-	request.Close = c.endsNextConnection.Swap(false) || q.endsConnection
+	isLeaving := origin(target) == origin(c.servers[0]) && c.endsNextConnection.Swap(false)
+	request.Close = isLeaving || q.endsConnection
 	request.Header.Set("Accept", cmp.Or(q.accept, mediaJSON)+", application/problem+json")
 	request.Header.Set("User-Agent", c.config.UserAgent)
 	setTraceHeaders(ctx, request.Header)
