@@ -104,7 +104,8 @@ func TestCallsLeaveTheConnectionToANodeWithoutALeader(t *testing.T) {
 				clienttest.Answer(w, struct{}{})
 			}
 		})
-		c.config.RetryFor = time.Nanosecond                                           // Each call makes one attempt, as with a short deadline.
+		// Each call makes one attempt, as with a short deadline.
+		c.config.RetryFor = time.Nanosecond
 		c.members = []*url.URL{{Scheme: "https", Host: porttest.Reserve(t).String()}} // It cannot be reached.
 		if isBusy {
 			var other sync.WaitGroup
