@@ -10,10 +10,13 @@ import (
 )
 
 // KnownForks lists the forks whose blocks and messages this version understands, oldest first.
-var KnownForks = []string{"GENESIS", "ALTAIR", "BELLATRIX", "CAPELLA", "DENEB", "ELECTRA", "FULU", Gloas}
+var KnownForks = []string{"GENESIS", "ALTAIR", "BELLATRIX", "CAPELLA", "DENEB", "ELECTRA", "FULU", Gloas, Heze}
 
-// Gloas is the name of that fork in a [Schedule].
-const Gloas = "GLOAS"
+// These are the names of those forks in a [Schedule].
+const (
+	Gloas = "GLOAS"
+	Heze  = "HEZE"
+)
 
 // Schedule is the configuration of a chain: its forks, and the constants that each of them changes.
 // The zero value has neither.
