@@ -1,7 +1,7 @@
 openapi: 3.0.3
 info:
   title: Keysteward
-  version: 0.12.0
+  version: 0.13.0
   description: |
     The HTTP API of a Keysteward node.
 
