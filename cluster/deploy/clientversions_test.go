@@ -20,7 +20,7 @@ func TestExamplesPinTheDocumentedClientVersions(t *testing.T) {
 			return err
 		}
 		text, err := fs.ReadFile(examples, path)
-		for _, image := range regexp.MustCompile(`image: (\S+/\S+)`).FindAllSubmatch(text, -1) {
+		for _, image := range regexp.MustCompile(`image: (\S+/\S+:\S+)`).FindAllSubmatch(text, -1) {
 			images++
 			require.Contains(t, string(page), "`"+string(image[1])+"`", path)
 		}

@@ -4,7 +4,9 @@ package deploy
 
 import (
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -96,6 +98,22 @@ func TestExamplesDoNotStartWithoutFeeRecipient(t *testing.T) {
 		require.Contains(t, spec.Containers[0].Env, fromUser)
 		require.Contains(t, spec.InitContainers[0].Env, fromUser, "no deposits for a pod that cannot start")
 		require.Len(t, spec.InitContainers[0].Env, 4, "the variables of the base stay")
+	}
+}
+
+// The examples name a public network, and their pods cause deposits.
+func TestExamplesRunTheReleasesOfTheChecklist(t *testing.T) {
+	t.Parallel()
+	page := strings.ToLower(readText(t, "../../docs/validators/forks.md"))
+	for _, client := range []string{"lighthouse", "prysm"} {
+		release := regexp.MustCompile(`(?m)^\| ` + client + ` \| ([\d.]+) \|`).FindStringSubmatch(page)
+		require.NotNil(t, release, "forks.md names no release of %s", client)
+		objects, _ := kustomized(t, "validators", client)
+		spec := only[appsv1.StatefulSet](t, objects, "StatefulSet").Spec.Template.Spec
+		validator := spec.Containers[0]
+		require.Equal(t, validatorClients[client].repository+":v"+release[1], validator.Image)
+		require.Equal(t, validator.Image, spec.InitContainers[1].Image, "it imports the slashing protection")
+		require.Equal(t, client == "prysm", slices.Contains(validator.Args, "--stateless"))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -176,6 +177,55 @@ func TestPrysmUsesRESTOnlyForURLs(t *testing.T) {
 	require.Contains(t, text, "mix REST and gRPC")
 }
 
+// A beacon node of Prysm keeps only the payload that it built last, which can be the other copy's.
+func TestStartFilesTakeThePayloadWithTheBlock(t *testing.T) {
+	t.Parallel()
+	objects := parse(t, helmTemplate(t, installations["validators-start"].args()...))
+	pod := only[appsv1.Deployment](t, objects, "Deployment").Spec.Template.Spec
+	require.Contains(t, pod.Containers[0].Args, "--stateless")
+}
+
+// A client does not start with a flag that it lacks, and Lighthouse not with a repeated one.
+func TestPayloadFlagGoesOnlyToReleasesThatHaveIt(t *testing.T) {
+	t.Parallel()
+	const (
+		prysm      = "client=prysm,image="
+		lighthouse = "--stateless-block-production"
+	)
+	digest := "@sha256:" + strings.Repeat("7", 64)
+	for values, want := range map[string]string{
+		prysm + "," + networkFromConfigMap:                                 "--stateless",
+		prysm + "prysm:v7.1.5,beaconNode=grpc:4000":                        "--stateless",
+		prysm + "mirror:5000/prysm:7.10.0-minimal" + digest:                "--stateless",
+		prysm + "prysm:v7.1.4":                                             "",
+		prysm + "prysm:stable":                                             "",
+		prysm + "prysm:2026.1.5":                                           "",
+		prysm + "prysm:26.01.05":                                           "",
+		prysm + "prysm" + digest:                                           "",
+		prysm + "mirror:10.1.1/prysm":                                      "",
+		prysm + "prysm:stable,extraArgs={--stateless}":                     "--stateless",
+		prysm + "prysm:v7.5.0,extraArgs={--stateless}":                     "--stateless",
+		prysm + "prysm:v7.5.0,extraArgs={--stateless=false}":               "--stateless=false",
+		prysm + "prysm:v7.5.0,clients.prysm.payloadArg=null":               "",
+		"image=lighthouse:v8.2.3":                                          "",
+		"image=lighthouse:v8.3.0-rc.0":                                     lighthouse,
+		"image=lighthouse:v9.0.0,extraArgs=null":                           lighthouse,
+		"image=own:v9.0.0,extraArgs={" + lighthouse + "}":                  lighthouse,
+		"image=own:v9.0.0,clients.lighthouse.args={vc," + lighthouse + "}": lighthouse,
+		"client=lodestar,image=lodestar:v1.45.0":                           "",
+		"client=lodestar,image=lodestar:v2.2.0":                            "--payloadLocal=false",
+		"client=teku,image=teku:26.12.1":                                   "",
+	} {
+		t.Run(values, func(t *testing.T) {
+			t.Parallel()
+			args := strings.Join(validatorPod(t, values).Containers[0].Args, " ")
+			given := regexp.MustCompile(`--(stateless|payloadLocal)\S*`).FindAllString(args, -1)
+			require.Equal(t, want, strings.Join(given, " "))
+			require.Equal(t, want == "", strings.Contains(validatorsNotes(t, values), "can lose payloads"))
+		})
+	}
+}
+
 func TestPrysmsKeyFileExistsBeforeItStarts(t *testing.T) {
 	t.Parallel()
 	pod := validatorPod(t, "client=prysm")
@@ -306,7 +356,6 @@ func TestValidatorsNotesFollowTheValues(t *testing.T) {
 		"group=site-a":                       "shared.groups",
 		"terminationGracePeriodSeconds=1200": "more than four epochs",
 		"client=prysm,beaconNode=a:4000":     "over gRPC",
-		"client=prysm":                       "loses every block",
 		ownClient:                            "own was never run",
 	} {
 		require.Contains(t, validatorsNotes(t, value), want)

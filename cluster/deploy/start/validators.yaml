@@ -3,7 +3,7 @@
 pool: main
 replicas: 3
 client: prysm # For other clients, see docs/validators/shared-pools.md.
-image: "offchainlabs/prysm-validator:v…" # EDIT: a release whose notes name the date of Gloas on your network (docs/validators/forks.md)
+image: "offchainlabs/prysm-validator:v…" # EDIT: a release whose notes name the date of your network's latest fork (docs/validators/forks.md)
 network: hoodi # EDIT: as in keysteward.yaml
 beaconNode: http://beacon.ethereum.svc:3500 # EDIT: the REST API of your beacon node
 feeRecipient: "0x…" # EDIT: as in pool.yaml

@@ -108,6 +108,10 @@ keysteward:
 #   flagPerBeaconNode  repeats an argument with .Values.beaconNode for each beacon node instead
 #   restArgs           are added if the beacon nodes are URLs with http:// or https://
 #   builderArgs        are added if `builder` is true
+#   payloadArg         makes the client take the payload with the block, because some beacon nodes keep only the one
+#                      that they built last, which can be another copy's. It is added unless `extraArgs` has that flag
+#   payloadArgSince    is the first release with that flag. An older one would not start, so the image's tag must name
+#                      this version or a later one. With any other tag, put the flag into `extraArgs`
 #   customNetworkArgs  are added with `networkConfigMap`. On the network custom, a client that has some loses the arguments
 #                      with .Values.network
 #   knowsCustom        keeps those arguments, for a client that takes custom as the name of a network
@@ -129,6 +133,8 @@ clients:
       - --http
       - --http-port=5062
       - --logfile-max-number=0
+    payloadArg: --stateless-block-production
+    payloadArgSince: 8.3.0
     builderArgs: [--builder-proposals]
     customNetworkArgs: [--testnet-dir=/network]
   teku:
@@ -151,7 +157,6 @@ clients:
     builderArgs: [--validators-builder-registration-default-enabled=true]
     customNetworkArgs: [--network=/network/config.yaml]
   prysm:
-    # Only 7.1.6 was run, which cannot sign blocks remotely from the Gloas fork on.
     image: offchainlabs/prysm-validator:v7.3.2
     tokenFile: /data/keymanager/token
     keyFile: /data/remote-keys.txt # Set it to "" for Prysm 7.1, which needs none and can hang at its start with one.
@@ -169,6 +174,8 @@ clients:
       - --http-port=5062
       - --keymanager-token-file=/data/keymanager/token
     restArgs: [--enable-beacon-rest-api]
+    payloadArg: --stateless
+    payloadArgSince: 7.1.5
     builderArgs: [--enable-builder]
     customNetworkArgs: [--chain-config-file=/network/config.yaml]
   nimbus:
@@ -199,10 +206,12 @@ clients:
       - --keymanager
       - --keymanager.port=5062
       - --keymanager.tokenFile=/data/token
+    payloadArg: --payloadLocal=false
+    payloadArgSince: 1.46.0
     builderArgs: [--builder]
     customNetworkArgs: [--paramsFile=/network/config.yaml]
   vero:
-    # Set `image` to the one that Vero's documentation names. Version 1.3.3 was run.
+    # Set `image` to the one that Vero's documentation names.
     tokenFile: /data/token
     args:
       - --network={{ .Values.network }}

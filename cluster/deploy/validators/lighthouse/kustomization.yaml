@@ -10,3 +10,7 @@ resources:
   - ../base
 patches:
   - path: lighthouse.yaml
+# This release has the date of Gloas, but not that of Heze, which reaches Hoodi on 12 January 2027.
+# From then on it misses every duty there: name a later one (docs/validators/forks.md).
+images:
+  - {name: sigp/lighthouse, newTag: v9.0.0}

@@ -26,7 +26,7 @@ spec:
         # Slashing protection is in memory and empty in a new pod. What earlier pods may have signed
         # must be imported before the validator signs: if this fails, the pod does not start.
         - name: slashing-protection
-          image: sigp/lighthouse:v8.3.3
+          image: sigp/lighthouse
           command: [lighthouse]
           args:
             - --network=hoodi
@@ -48,7 +48,7 @@ spec:
         - name: hold
       containers:
         - name: validator
-          image: sigp/lighthouse:v8.3.3
+          image: sigp/lighthouse
           command: [lighthouse]
           args:
             - --network=hoodi

@@ -10,5 +10,7 @@ resources:
   - ../base
 patches:
   - path: prysm.yaml
+# This release has the date of Gloas, but not that of Heze, which reaches Hoodi on 12 January 2027.
+# From then on it misses every duty there: name a later one (docs/validators/forks.md).
 images:
-  - {name: prysm-validator, newName: offchainlabs/prysm-validator, newTag: v7.3.2}
+  - {name: prysm-validator, newName: offchainlabs/prysm-validator, newTag: v7.5.0}

@@ -55,6 +55,8 @@ spec:
             - --enable-minimal-slashing-protection
             - --accept-terms-of-use
             - --beacon-rpc-provider=beacon.beacon.svc:4000
+            # Takes the payload with the block. Prysm's beacon node keeps only the last one.
+            - --stateless
             # For a pool with a fee recipient, use --config-file instead of this flag
             # (docs/validators/pools.md).
             - --suggested-fee-recipient=$(FEE_RECIPIENT)

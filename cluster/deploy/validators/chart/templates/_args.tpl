@@ -20,6 +20,9 @@
 {{- end }}
 {{- $args = concat $args $client.restArgs }}
 {{- end }}
+{{- with include "validators.payloadArg" . }}
+{{- $args = append $args . }}
+{{- end }}
 {{- if .Values.builder }}
 {{- $missing := printf "builder is true, but the client has no flags for it: set clients.%s.builderArgs" .Values.client }}
 {{- $args = concat $args (required $missing $client.builderArgs) }}
@@ -36,6 +39,27 @@
 {{- range uniq $rendered }}
 - {{ quote . }}
 {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The client's `payloadArg`, if the image's tag names a release that has it. Lighthouse refuses a repeated flag. */}}
+{{- define "validators.payloadArg" -}}
+{{- $client := get .Values.clients .Values.client }}
+{{- $tag := include "validators.image" . | splitList "@" | first | base | splitList ":" | rest | join "" }}
+{{- $version := regexFind `^v?[1-9]\d?(\.(0|[1-9]\d?)){2}\b` $tag }}
+{{- if and $client.payloadArg $client.payloadArgSince $version (not (include "validators.hasPayloadArg" .)) }}
+{{- if semverCompare (print ">=" $client.payloadArgSince) $version }}
+{{- $client.payloadArg }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* "true" if the user's own arguments have the flag of `payloadArg`, with any value. */}}
+{{- define "validators.hasPayloadArg" -}}
+{{- $client := get .Values.clients .Values.client }}
+{{- with $client.payloadArg }}
+{{- $name := splitList "=" . | first | trimAll "-" | regexQuoteMeta }}
+{{- if regexMatch (printf `-%s["= ]` $name) (toJson (list $client.args $.Values.extraArgs)) }}true{{ end }}
 {{- end }}
 {{- end }}
 
