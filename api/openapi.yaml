@@ -4912,12 +4912,15 @@ components:
       description: What `signer-proxy` has found out about its validator client.
       properties:
         checked: {type: boolean, description: "Always true."}
+        name: {type: string, description: "`Grandine`, `Lighthouse`, `Lodestar`, `Nimbus`, `Prysm`, `Teku` or `Vero`, judged mostly by the `User-Agent` of its signing requests. Absent if unknown."}
         registers: {type: boolean, description: "The client has had a registration with builders signed."}
-        hasBuilders: {type: boolean, description: "Its `builder_config` lists a builder."}
-        lacksBuilderConfig: {type: boolean, description: "Its keymanager API does not serve `builder_config`, which came with Gloas."}
+        hasBuilders: {type: boolean, description: "Its `builder_config` lists a builder, or `ownBuilders` is true."}
+        ownBuilders: {type: boolean, description: "The proxy has `--own-builders`, and leaves the builders to the client's flags."}
+        lacksBuilderConfig: {type: boolean, description: "Its keymanager API does not serve `builder_config`, which says nothing about its schedule of forks. Not checked with `ownBuilders`."}
         buildersError: {type: string, description: "Why the pool's builders cannot be set."}
         settingsError: {type: string, description: "Why the pool's other settings cannot be set, or a former one cannot be deleted."}
         gloasEpoch: {type: integer, format: int64, x-go-type-skip-optional-pointer: false, description: "The epoch of Gloas in the client's own schedule, or 9223372036854775807 if that has none. Absent if the schedule cannot be read."}
+        hezeEpoch: {type: integer, format: int64, x-go-type-skip-optional-pointer: false, description: "The same for Heze. Proxies before 0.13.0 do not send it."}
 
     PoolShare:
       type: object

@@ -63,7 +63,7 @@ var (
 	BuildersNotSet = declare(Kind{
 		code: "builders-not-set", severity: "warning", area: "keys",
 		alert: "KeystewardNeedsAttention", runbook: "prepare-for-a-fork",
-		when: "for a minute, a pod's validator client has not accepted its pool's [builders](../validators/pools.md#builders)",
+		when: "a pod's validator client cannot take its pool's [builders](../validators/pools.md#builders) from the proxy, or has refused them for a minute",
 	})
 	CallerCertificate = declare(Kind{
 		code: "caller-certificate", severity: "warning", area: "cluster",
@@ -199,7 +199,7 @@ var (
 	ForkUnprepared = declare(Kind{
 		code: "fork-unprepared", severity: "warning", area: "keys",
 		alert: "KeystewardForkUnprepared", runbook: "prepare-for-a-fork",
-		when: "within 14 days of Gloas, a beacon node, a validator client or a pool is [not ready for it](../validators/forks.md#what-status-checks)",
+		when: "within 14 days of Gloas or Heze, a beacon node, a validator client or a pool is [not ready for it](../validators/forks.md#what-status-checks)",
 	})
 	FundsLow = declare(Kind{
 		code: "funds-low", severity: "warning", area: "deposits",

@@ -239,13 +239,45 @@ var alarmScenarios = map[string]struct {
 		w.publishGloas(13)
 		w.noteClient(signer.ClientNote{NeedsBuilders: true})
 	}},
-	"a client lacks Gloas, and then builders": {"fork-unprepared", func(w *alarmWorld) {
+	"a client that registers lacks builders": {"fork-unprepared", func(w *alarmWorld) {
 		w.configure("GLOAS_FORK_EPOCH", epochInDays(13))
-		w.noteClient(signer.ClientNote{LacksBuilderConfig: true})
-		w.requireForkCause("does not serve builder_config .*: ns/a")
+		w.noteClient(signer.ClientNote{Client: "Vero", NeedsBuilders: true, LacksBuilderConfig: true})
+		w.requireForkCause("takes no builders from the proxy: ns/a")
+		require.Regexp(w, "^Give Vero .*--builder-urls.*--own-builders. The check", w.First("fork-unprepared").Action)
 		w.noteClient(signer.ClientNote{NeedsBuilders: true})
 		w.requireForkCause("Pools that register .*: main")
 		w.noteClient(signer.ClientNote{})
+		w.requireAttention("")
+	}},
+	"a client lacks builder_config, which says nothing about its date": {"", func(w *alarmWorld) {
+		w.configure("GLOAS_FORK_EPOCH", epochInDays(13))
+		w.noteClient(signer.ClientNote{LacksBuilderConfig: true, ScheduleUnread: true})
+		w.run(4)
+		require.Contains(w, w.overviewPage(), "cannot be read: ns/a")
+	}},
+	"a client takes builders only from its flags": {"builders-not-set", func(w *alarmWorld) {
+		w.configure("GLOAS_FORK_EPOCH", epochInDays(13))
+		for _, c := range [][2]string{
+			{"Vero", `^Give Vero .*\(--builder-urls, --builder-max-execution-payment\).*--own-builders.$`},
+			{"Nimbus", "^Give Nimbus .*--payload-builder-url,.*--own-builders.$"},
+			{"Prysm", "^Give Prysm .*--builder-urls,.*Check its version"},
+			{"", `--builder-urls.*--builder\.urls.*--payload-builder-url,.*--payload-builder-urls.*except for Vero`},
+		} {
+			w.noteClient(signer.ClientNote{Client: c[0], LacksBuilderConfig: true, BuildersError: "404"})
+			require.Regexp(w, c[1], w.requireAttention("builders-not-set")[0].Action)
+		}
+		w.noteClient(signer.ClientNote{Client: "Vero", ScheduleUnread: true})
+		w.requireAttention("")
+	}},
+	"Nimbus ignores the scheduled gas limit": {"fork-unprepared", func(w *alarmWorld) {
+		w.configure("GLOAS_FORK_EPOCH", epochInDays(13))
+		w.configure("GAS_LIMIT_SCHEDULE", []jsonObject{{"EPOCH": epochInDays(13), "GAS_LIMIT": "200000000"}})
+		w.noteClient(signer.ClientNote{Client: "Prysm"})
+		w.requireAttention("")
+		require.Contains(w, w.overviewPage(), "needs gasLimit for a Nimbus that no proxy has recognized")
+		w.noteClient(signer.ClientNote{Client: "Nimbus"})
+		w.requireForkCause("without gasLimit whose Nimbus .*: main")
+		w.changePool(func(s *fsmpb.PoolSettings) { s.GasLimit = 200e6 })
 		w.requireAttention("")
 	}},
 	"an empty list of builders, a cap of 0 and what is unchecked are only noted": {"", func(w *alarmWorld) {
@@ -282,6 +314,7 @@ var alarmScenarios = map[string]struct {
 		w.configure("GAS_LIMIT_SCHEDULE", []jsonObject{{"EPOCH": epochInDays(13), "GAS_LIMIT": "200000000"}})
 		w.run(1)
 		w.requireForkCause("overrides the network's gas limit of 200000000: main")
+		require.NotRegexp(w, "(?i)remove", w.First("fork-unprepared").Action)
 		w.changePool(func(s *fsmpb.PoolSettings) { s.GasLimit = 0 })
 		w.requireAttention("")
 	}},

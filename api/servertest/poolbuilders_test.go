@@ -83,6 +83,8 @@ func TestDoubtfulBuildersGetAWarningAndANote(t *testing.T) {
 		{capped + `1}]`, "almost nothing", mistakes},
 		{capped + `10000000}],"minBidGwei":50000000`, "below minBidGwei", mistakes},
 		{`"builders":[]`, "Prysm stop registering with MEV-Boost", nothing},
+		{`"gasLimit":200000000`, nothing, nothing},
+		{`"graffiti":"no gas limit"`, "pods with Nimbus, set gasLimit again", nothing},
 	} {
 		for _, path := range []string{"/v1/pools/a?dryRun=true", "/v1/pools/a"} {
 			pool := read[wire.Pool](t, h.admin(http.MethodPut, path, external+","+c.fields+"}", http.StatusOK))

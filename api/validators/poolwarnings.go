@@ -90,6 +90,10 @@ func changeWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) (wa
 		return warnings
 	}
 	warnings = append(warnings, formerCredentialsWarnings(view, pool, s)...)
+	if pool.GetSettings().GetGasLimit() != 0 && s.GetGasLimit() == 0 {
+		warnings = append(warnings, "without gasLimit, Nimbus votes for its own default and ignores the network's "+
+			"schedule: if the pool has pods with Nimbus, set gasLimit again")
+	}
 	if pool.GetSettings().GetNoKeystores() && !s.GetNoKeystores() {
 		warnings = append(warnings,
 			"this allows keystores and exports again: to keep the secrets in the cluster, set keystores to false")

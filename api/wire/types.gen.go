@@ -2244,11 +2244,20 @@ type ClientFindings struct {
 	// GloasEpoch The epoch of Gloas in the client's own schedule, or 9223372036854775807 if that has none. Absent if the schedule cannot be read.
 	GloasEpoch *int64 `json:"gloasEpoch,omitempty"`
 
-	// HasBuilders Its `builder_config` lists a builder.
+	// HasBuilders Its `builder_config` lists a builder, or `ownBuilders` is true.
 	HasBuilders bool `json:"hasBuilders,omitempty,omitzero"`
 
-	// LacksBuilderConfig Its keymanager API does not serve `builder_config`, which came with Gloas.
+	// HezeEpoch The same for Heze. Proxies before 0.13.0 do not send it.
+	HezeEpoch *int64 `json:"hezeEpoch,omitempty"`
+
+	// LacksBuilderConfig Its keymanager API does not serve `builder_config`, which says nothing about its schedule of forks. Not checked with `ownBuilders`.
 	LacksBuilderConfig bool `json:"lacksBuilderConfig,omitempty,omitzero"`
+
+	// Name `Grandine`, `Lighthouse`, `Lodestar`, `Nimbus`, `Prysm`, `Teku` or `Vero`, judged mostly by the `User-Agent` of its signing requests. Absent if unknown.
+	Name string `json:"name,omitempty,omitzero"`
+
+	// OwnBuilders The proxy has `--own-builders`, and leaves the builders to the client's flags.
+	OwnBuilders bool `json:"ownBuilders,omitempty,omitzero"`
 
 	// Registers The client has had a registration with builders signed.
 	Registers bool `json:"registers,omitempty,omitzero"`

@@ -94,7 +94,7 @@ func TestStatusShowsForksTheQueueAndLostBlocks(t *testing.T) {
 		Deposits: wire.DepositFigures{Queue: wire.QueueFigures{Keys: 3, Length: 900}},
 		Chain: wire.ChainFigures{
 			Fork:           wire.Fork{Name: "Gloas"},
-			ScheduledForks: []wire.Fork{{Name: "Heze", Epoch: 99}},
+			ScheduledForks: []wire.Fork{{Name: "Izar", Epoch: 99}},
 			FinalizedEpoch: 7,
 			NotFinalizing:  true,
 		},
@@ -105,7 +105,7 @@ func TestStatusShowsForksTheQueueAndLostBlocks(t *testing.T) {
 	require.Regexp(t,
 		`(?s)16 shared by 0 of 5 pods.*3 keys in the chain's queue of 900 deposits.*Gloas; `+
 			`not finalizing since epoch 7`+
-			`.*Heze on .* epoch 99: this version does not.*lost the payload of slot 5 .*refused:\s+fee-recipient`,
+			`.*Izar on .* epoch 99: this version does not.*lost the payload of slot 5 .*refused:\s+fee-recipient`,
 		sh.prints(t, "status"))
 }
 

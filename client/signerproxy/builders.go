@@ -73,12 +73,12 @@ func lacksRoute(err error) bool {
 }
 
 // examineBuilders records for the pod's reports whether the client serves builder_config, and
-// whether it has builders. It probes even if the pool sets no builders, because a client without
-// the route does not support the Gloas fork. A client with the route may still lack the fork's
-// epoch.
+// whether it has builders. It probes even if the pool sets no builders, because the client may have
+// its own. The route says nothing about the client's schedule: Vero has the date of Gloas without
+// it, and other clients serve it without a date.
 func (c *settingsSyncer) examineBuilders(ctx context.Context) {
 	s := &c.states[builders]
-	if len(c.keys) == 0 || len(s.unchecked) > 0 || c.rounds < c.probeAt {
+	if c.OwnBuilders || len(c.keys) == 0 || len(s.unchecked) > 0 || c.rounds < c.probeAt {
 		return
 	}
 	c.probeAt = c.rounds + probeEvery

@@ -51,7 +51,7 @@ func TestBuildersAreWrittenAndDeleted(t *testing.T) {
 
 func TestRefusedBuildersAreOnlyReported(t *testing.T) {
 	t.Parallel()
-	for status, lacksFork := range map[int]bool{
+	for status, lacksConfig := range map[int]bool{
 		http.StatusBadRequest:          false,
 		http.StatusInternalServerError: false,
 		http.StatusNotFound:            true,
@@ -65,7 +65,7 @@ func TestRefusedBuildersAreOnlyReported(t *testing.T) {
 		report := l.nextReport()
 		require.Equal(t, wire.PoolPodReportStateClientUp, report.State)
 		require.Contains(t, report.Client.BuildersError, "not here")
-		require.Equal(t, lacksFork, report.Client.LacksBuilderConfig, status)
+		require.Equal(t, lacksConfig, report.Client.LacksBuilderConfig, status)
 
 		l.client.failCalls(errClientSilent, "") // The client is updated.
 		l.steps(1)
@@ -87,4 +87,18 @@ func TestBuilderSupportIsNotInferredFromSuccess(t *testing.T) {
 	report := l.nextReport()
 	require.Equal(t, wire.PoolPodReportStateClientUp, report.State)
 	require.Contains(t, report.Client.BuildersError, "does not return them")
+}
+
+func TestOwnBuildersAreNeitherSetNorChecked(t *testing.T) {
+	t.Parallel()
+	l := newConfiguredLoader(t, "0xa")
+	l.steps(1)
+	own, err := newShareReporter(l.proxy, ShareConfig{OwnBuilders: true})
+	require.NoError(t, err)
+	l.OwnBuilders = true
+	l.findings = own.findings
+	l.share.BuilderConfig = poolBuilders
+	l.client.failCalls(&statusError{http.StatusNotFound, "not here"}, "builders")
+	require.Empty(t, l.steps(probeEvery+1))
+	require.Equal(t, wire.ClientFindings{Checked: true, HasBuilders: true, OwnBuilders: true}, l.nextReport().Client)
 }

@@ -27,8 +27,8 @@ type clientRequest struct {
 	served bool
 	// refused is true if the cluster answered that the message must not be signed.
 	refused bool
-	// teku is true if the request came from Teku.
-	teku bool
+	// client is the name of the validator client, or empty if the request does not show it.
+	client string
 }
 
 // recordRequest records a request of the validator client.
@@ -36,11 +36,15 @@ func (s *shareReporter) recordRequest(r clientRequest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.findings.Registers = s.findings.Registers || (r.kind == registrationType && r.served)
+	// Only attestations count, because an operator's tool may ask for other signatures.
+	if r.kind == attestationType && r.client != "" {
+		s.findings.Name = r.client
+	}
 	namesRecipient := r.kind == registrationType || r.kind == preferencesType
 	if namesRecipient && r.refused && sortedContains(s.loaded, r.key) {
 		s.refusedKeys[r.key] = true
 	}
-	if r.teku && sortedContains(s.loaded, r.key) {
+	if r.client == tekuName && sortedContains(s.loaded, r.key) {
 		s.reimport.observe(r, time.Duration(s.share.SecondsPerSlot)*time.Second, s.share.SlotsPerEpoch)
 	}
 	if s.keymanager == nil {

@@ -40,10 +40,9 @@ type keymanager interface {
 	setSetting(ctx context.Context, key string, s setting, value string) error
 	// deleteSetting makes the client use its default.
 	deleteSetting(ctx context.Context, key string, s setting) error
-	// gloasEpoch returns the epoch of the Gloas fork in the client's own fork schedule, or the
-	// constant [unscheduled] if the schedule lacks that fork. The request is not part of the
-	// standard API.
-	gloasEpoch(ctx context.Context) (int64, error)
+	// schedule returns the client's own schedule of forks. The request is not part of the standard
+	// API.
+	schedule(ctx context.Context) (forkEpochs, error)
 }
 
 // statusError is a client's answer with an error status.

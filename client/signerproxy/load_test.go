@@ -119,7 +119,7 @@ func (c *memoryClient) deleteSetting(_ context.Context, key string, s setting) e
 	return nil
 }
 
-func (c *memoryClient) gloasEpoch(context.Context) (int64, error) { return 0, errNoValue }
+func (c *memoryClient) schedule(context.Context) (forkEpochs, error) { return forkEpochs{}, errNoValue }
 
 var (
 	errClientRefuses = &statusError{http.StatusInternalServerError, "not now"}

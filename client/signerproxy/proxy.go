@@ -238,7 +238,7 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 			slot:    m.slot,
 			served:  signed || lostRace,
 			refused: refused,
-			teku:    strings.HasPrefix(r.UserAgent(), tekuAgent),
+			client:  clientOfAgent(r.UserAgent()),
 		})
 	}
 	if err != nil {

@@ -41,7 +41,7 @@ func readExchanges(t *testing.T, name string) (list []exchange) {
 // The proxy still sends what each client accepted, and understands what the client answered.
 func TestRecordedKeymanagerExchanges(t *testing.T) {
 	t.Parallel()
-	for _, client := range []string{"lodestar-1.39.1", "nimbus-26.3.1", "vero-1.3.3"} {
+	for _, client := range []string{"lodestar-1.39.1", "nimbus-26.3.1", "prysm-7.5.0", "vero-1.3.3"} {
 		t.Run(client, func(t *testing.T) {
 			t.Parallel()
 			next := make(chan exchange, 1)
@@ -53,11 +53,18 @@ func TestRecordedKeymanagerExchanges(t *testing.T) {
 				status(e.Status, e.Answer)(w, r)
 			})
 			k := openKeymanager(t, server.URL, "")
+			posted := ""
 			for _, e := range readExchanges(t, client+"-keymanager") {
 				next <- e
-				if e.URL == remoteKeysPath {
+				switch {
+				case e.URL == remoteKeysPath:
 					e.replayKeys(t, k)
-				} else {
+				case e.URL == schedulePath:
+					_, err := k.schedule(t.Context())
+					require.True(t, lacksRoute(err), err)
+				case path.Base(e.URL) == settingNames[builders].route:
+					posted = e.replayBuilders(t, k, posted)
+				default:
 					e.replaySetting(t, k)
 				}
 			}
@@ -115,6 +122,25 @@ func (e exchange) replaySetting(t *testing.T, k *httpKeymanager) {
 		require.NoError(t, err)
 		require.Contains(t, e.Answer, `"`+field+`":"`+value+`"`)
 	}
+}
+
+// replayBuilders requires that the client returns the builders that were posted before. It returns
+// the builders that the client has afterwards.
+func (e exchange) replayBuilders(t *testing.T, k *httpKeymanager, posted string) string {
+	t.Helper()
+	key := path.Base(path.Dir(e.URL))
+	switch e.Method {
+	case http.MethodPost:
+		require.NoError(t, k.setSetting(t.Context(), key, builders, string(e.Request)))
+		return string(e.Request)
+	case http.MethodDelete:
+		require.NoError(t, k.deleteSetting(t.Context(), key, builders))
+		return ""
+	}
+	value, err := k.getSetting(t.Context(), key, builders)
+	require.NoError(t, err)
+	require.Equal(t, posted != "", builders.equal(value, posted), value)
+	return posted
 }
 
 func TestRecordedRefusalsOfRegistrationsAreNoticed(t *testing.T) {

@@ -6,10 +6,6 @@ import (
 	"time"
 )
 
-// tekuAgent begins the User-Agent of Teku's signing requests. It is Java's default, and Teku is the
-// only client in Java.
-const tekuAgent = "Java-http-client/"
-
 // reimport schedules a workaround that makes Teku perform the sync committee duties of newly
 // imported keys.
 //

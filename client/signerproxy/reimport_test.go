@@ -18,7 +18,7 @@ type attestingLoader struct {
 	*steppedLoader
 
 	next int64
-	teku bool
+	name string
 	// attesters has the key that attests in each slot of an epoch. syncing signs a sync message in
 	// every slot.
 	attesters [8]string
@@ -27,7 +27,7 @@ type attestingLoader struct {
 
 func newAttestingLoader(t *testing.T) *attestingLoader {
 	t.Helper()
-	l := &attestingLoader{steppedLoader: newConfiguredLoader(t, "0xa", "0xb", "0xc"), teku: true}
+	l := &attestingLoader{steppedLoader: newConfiguredLoader(t, "0xa", "0xb", "0xc"), name: tekuName}
 	l.share.SlotsPerEpoch = 8
 	l.attesters = [8]string{2: "0xa", 3: "0xb", 5: "0xc"}
 	l.steps(1)
@@ -45,9 +45,9 @@ func (l *attestingLoader) runTo(end int64) (changes []string) {
 					kind:   attestationType,
 					slot:   l.next,
 					served: true,
-					teku:   l.teku,
+					client: l.name,
 				})
-				l.recordRequest(clientRequest{key: l.syncing, kind: syncMessageType, served: true, teku: l.teku})
+				l.recordRequest(clientRequest{key: l.syncing, kind: syncMessageType, served: true, client: l.name})
 			}
 			for _, call := range l.steps(1) {
 				if !strings.HasPrefix(call, "set") {
@@ -88,7 +88,7 @@ func TestSecondImportAvoidsDuties(t *testing.T) {
 		prepare func(*attestingLoader)
 		want    []string
 	}{
-		"spares other clients": {func(l *attestingLoader) { l.teku = false }, nil},
+		"spares other clients": {func(l *attestingLoader) { l.name = "" }, nil},
 		"spares the sync committee": {
 			func(l *attestingLoader) { l.syncing = "0xb" }, []string{"13 remove [0xc]", "13 add [0xc]"},
 		},

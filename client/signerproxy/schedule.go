@@ -23,25 +23,33 @@ const (
 	unscheduled = math.MaxInt64
 )
 
-func (k *httpKeymanager) gloasEpoch(ctx context.Context) (int64, error) {
+// forkEpochs has the epochs of forks in a client's schedule. Each can be [unscheduled].
+type forkEpochs struct{ gloas, heze int64 }
+
+func (k *httpKeymanager) schedule(ctx context.Context) (forkEpochs, error) {
 	var answer struct{ Data map[string]json.RawMessage }
 	err := k.call(ctx, http.MethodGet, schedulePath, nil, &answer)
 	if err != nil && !isNotJSON(err) {
-		return 0, err
+		return forkEpochs{}, err
 	}
-	text := strings.Trim(string(answer.Data["GLOAS_FORK_EPOCH"]), `"`)
-	lacksGloas := text == "" || text == "null"
-	if lacksGloas && isSchedule(answer.Data) {
-		return unscheduled, nil
+	gloas, gloasValid := parseForkEpoch(answer.Data["GLOAS_FORK_EPOCH"])
+	heze, hezeValid := parseForkEpoch(answer.Data["HEZE_FORK_EPOCH"])
+	if !isSchedule(answer.Data) || !gloasValid || !hezeValid {
+		return forkEpochs{}, fmt.Errorf("GET %s: %w", schedulePath, errNoValue)
 	}
-	epoch, err := strconv.ParseUint(text, 10, 64)
-	if err != nil {
-		return 0, fmt.Errorf("GET %s: %w", schedulePath, errNoValue)
+	return forkEpochs{gloas, heze}, nil
+}
+
+func parseForkEpoch(value json.RawMessage) (epoch int64, valid bool) {
+	text := strings.Trim(string(value), `"`)
+	if text == "" || text == "null" {
+		return unscheduled, true
 	}
-	if epoch > unscheduled {
-		return unscheduled, nil
+	number, err := strconv.ParseUint(text, 10, 64)
+	if number > unscheduled {
+		return unscheduled, err == nil
 	}
-	return int64(epoch), nil
+	return int64(number), err == nil
 }
 
 func isSchedule(values map[string]json.RawMessage) bool {
@@ -53,23 +61,26 @@ func isSchedule(values map[string]json.RawMessage) bool {
 	return false
 }
 
-// examineSchedule records for the pod's reports the epoch at which the client expects the Gloas
-// fork. After a failed request, the last answer still counts.
+// examineSchedule records for the pod's reports the epochs at which the client expects Gloas and
+// Heze. After a failed request, the last answer still counts.
 func (c *settingsSyncer) examineSchedule(ctx context.Context) {
 	if c.rounds < c.scheduleAt {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, scheduleTimeout)
 	defer cancel()
-	epoch, err := c.keymanager.gloasEpoch(ctx)
+	epochs, err := c.keymanager.schedule(ctx)
 	c.scheduleAt = c.rounds + probeEvery
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
 	case err == nil:
-		c.findings.GloasEpoch = &epoch
+		c.findings.Name = lighthouseName
+		c.findings.GloasEpoch = &epochs.gloas
+		c.findings.HezeEpoch = &epochs.heze
 	case lacksRoute(err):
 		c.findings.GloasEpoch = nil
+		c.findings.HezeEpoch = nil
 	default:
 		c.scheduleAt = c.rounds + scheduleRetryRounds
 	}

@@ -14,19 +14,21 @@ import (
 
 func TestForkScheduleIsReadFromEachClient(t *testing.T) {
 	t.Parallel()
-	const unread = -1
-	for body, want := range map[string]int64{
-		`{"data":{"GLOAS_FORK_EPOCH":"505600","BLOB_SCHEDULE":[]}}`: 505600,
-		`{"data":{"GLOAS_FORK_EPOCH":"0"}}`:                         0,
-		`{"data":{"GLOAS_FORK_EPOCH":"18446744073709551615"}}`:      unscheduled,
-		`{"data":{"ALTAIR_FORK_EPOCH":"74240"}}`:                    unscheduled,
-		`{"data":{}}`:                                               unread,
-		`<html>`:                                                    unread,
-		``:                                                          unread,
+	unread := forkEpochs{-1, -1}
+	for body, want := range map[string]forkEpochs{
+		`{"data":{"GLOAS_FORK_EPOCH":"505600","BLOB_SCHEDULE":[]}}`:         {505600, unscheduled},
+		`{"data":{"GLOAS_FORK_EPOCH":"505600","HEZE_FORK_EPOCH":"505825"}}`: {505600, 505825},
+		`{"data":{"GLOAS_FORK_EPOCH":"0","HEZE_FORK_EPOCH":null}}`:          {0, unscheduled},
+		`{"data":{"GLOAS_FORK_EPOCH":"18446744073709551615"}}`:              {unscheduled, unscheduled},
+		`{"data":{"ALTAIR_FORK_EPOCH":"74240"}}`:                            {unscheduled, unscheduled},
+		`{"data":{"GLOAS_FORK_EPOCH":"0","HEZE_FORK_EPOCH":"soon"}}`:        unread,
+		`{"data":{}}`: unread,
+		`<html>`:      unread,
+		``:            unread,
 	} {
 		routes := http.NewServeMux()
 		routes.Handle("GET /lighthouse/spec", status(http.StatusOK, body))
-		epoch, err := openKeymanager(t, start(t, routes.ServeHTTP).URL, "").gloasEpoch(t.Context())
+		epoch, err := openKeymanager(t, start(t, routes.ServeHTTP).URL, "").schedule(t.Context())
 		if want == unread {
 			require.True(t, lacksRoute(err), body)
 			continue
@@ -43,11 +45,11 @@ type scheduledClient struct {
 	hangs bool
 }
 
-func (c *scheduledClient) gloasEpoch(ctx context.Context) (int64, error) {
+func (c *scheduledClient) schedule(ctx context.Context) (forkEpochs, error) {
 	if c.hangs {
 		<-ctx.Done()
 	}
-	return c.epoch, ctx.Err()
+	return forkEpochs{c.epoch, unscheduled}, ctx.Err()
 }
 
 func TestForkScheduleIsReportedAndOutlastsAFailure(t *testing.T) {
@@ -75,5 +77,7 @@ func TestForkScheduleIsReportedAndOutlastsAFailure(t *testing.T) {
 		c.epoch = 505600
 		l.steps(1)
 		require.Equal(t, new(int64(505600)), l.nextReport().Client.GloasEpoch)
+		require.Equal(t, new(int64(unscheduled)), l.nextReport().Client.HezeEpoch)
+		require.Equal(t, "Lighthouse", l.nextReport().Client.Name)
 	})
 }

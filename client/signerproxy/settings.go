@@ -209,14 +209,13 @@ func (c *settingsSyncer) checkAll() {
 
 // configure applies the pool's settings to the next batch of keys, and reports whether it made
 // progress. It returns an error while the fee recipient cannot be set for some key. Failures of the
-// other settings are only reported, because Prysm refuses a gas limit unless it uses builders, and
-// older clients have no endpoint for graffiti or builders.
+// other settings are only reported, because some clients have no endpoint for graffiti or builders,
+// and older releases of Prysm refuse a gas limit unless they use builders.
 func (c *settingsSyncer) configure(ctx context.Context, share wire.PoolShare) (progress bool, err error) {
 	c.rounds++
-	wanted := [settingCount]string{
-		feeRecipient: share.FeeRecipient,
-		graffiti:     share.Graffiti,
-		builders:     share.BuilderConfig,
+	wanted := [settingCount]string{feeRecipient: share.FeeRecipient, graffiti: share.Graffiti}
+	if !c.OwnBuilders {
+		wanted[builders] = share.BuilderConfig
 	}
 	if share.GasLimit != 0 {
 		wanted[gasLimit] = strconv.FormatInt(share.GasLimit, 10)
@@ -434,8 +433,8 @@ func (c *settingsSyncer) deleteFormer(ctx context.Context, s *settingState, key 
 	return nil
 }
 
-// prepareForGraffiti works around a problem in Prysm, and must run before a key's graffiti is first
-// set. If graffiti is the first setting that Prysm stores for a key, the key does not get the
+// prepareForGraffiti works around a problem in Prysm 7.1, and must run before a key's graffiti is
+// first set. If graffiti is the first setting that Prysm stores for a key, the key does not get the
 // default builder settings, and Prysm refuses its gas limit from then on. So if the client may have
 // stored nothing for the key yet, this function stores the fee recipient first.
 func (c *settingsSyncer) prepareForGraffiti(ctx context.Context, key string) {

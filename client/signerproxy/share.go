@@ -42,6 +42,9 @@ type ShareConfig struct {
 	// SignerURL is the URL at which the client reaches the proxy. The proxy never removes keys that
 	// use another signer.
 	SignerURL string
+	// OwnBuilders says that the operator has given the client its builders with its own flags. The
+	// proxy then does not set the pool's.
+	OwnBuilders bool
 }
 
 var (
@@ -101,8 +104,8 @@ type shareReporter struct {
 	// refusedKeys has the loaded keys whose registration was refused, until their settings are
 	// queued to be written again.
 	refusedKeys map[string]bool
-	// findings tells the cluster which settings the client refuses, and whether it is ready for the
-	// Gloas fork.
+	// findings tells the cluster which client this is, which settings it refuses, and which forks it
+	// has scheduled.
 	findings wire.ClientFindings
 	// reimport is the state of a workaround for Teku, which gives a new key sync committee duties
 	// only after a second import.
@@ -130,7 +133,7 @@ func newShareReporter(p *Proxy, cfg ShareConfig) (s *shareReporter, err error) {
 		answerFault: faultTracker{what: "share request", err: errNoAnswer},
 	}
 	s.refusedKeys = map[string]bool{}
-	s.findings.Checked = true
+	s.findings = wire.ClientFindings{Checked: true, OwnBuilders: cfg.OwnBuilders, HasBuilders: cfg.OwnBuilders}
 	s.post = p.postReport
 	s.reimport.lastSync = map[string]time.Time{}
 	if cfg.Pool != "" {

@@ -435,7 +435,9 @@ func (s *simulation) answer(r simRequest, signed bool) {
 		kind:   syncMessageType,
 		slot:   int64(r.Slot),
 		served: true,
-		teku:   p.client.name == simTeku,
+	}
+	if p.client.name == simTeku {
+		seen.client = tekuName
 	}
 	if r.Kind == shares.Attestation {
 		seen.kind = attestationType

@@ -48,7 +48,7 @@ func (c *simClient) deleteSetting(ctx context.Context, key string, s setting) er
 	return c.setSetting(ctx, key, s, "")
 }
 
-func (c *simClient) gloasEpoch(context.Context) (int64, error) { return 0, errNoValue }
+func (c *simClient) schedule(context.Context) (forkEpochs, error) { return forkEpochs{}, errNoValue }
 
 // forgetSettings is what the client does with the settings of a key that is removed. Prysm and Teku
 // keep them. Vero reports its defaults from then on, but uses the former values if the key returns.

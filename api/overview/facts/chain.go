@@ -42,25 +42,59 @@ func (f *Facts) MissReason(g watcher.Group) wire.MissReason {
 	return wire.MissReasonNotAsked
 }
 
-// gloasDate returns the latest date of Gloas that this version or a beacon node knows, because a
-// fork is only ever postponed. It returns the zero value if no date is known.
-func gloasDate(s *Settings, o watcher.Outlook) (latest watcher.Fork) {
+// gloasDate returns the latest date of Gloas that this version or a beacon node knows. It returns
+// the zero value if no date is known.
+func gloasDate(s *Settings, o watcher.Outlook) (published watcher.Fork) {
 	if !s.GloasAt.IsZero() && s.Epoch > 0 {
 		epoch := uint64(max(0, s.GloasAt.Sub(s.Genesis)/s.Epoch))
-		latest = watcher.Fork{Name: "Gloas", Epoch: epoch, At: s.GloasAt}
+		published = watcher.Fork{Name: Gloas, Epoch: epoch, At: s.GloasAt}
 	}
+	return latestDate(o, Gloas, published)
+}
+
+// latestDate returns the latest of the published date of a fork and those of the beacon nodes,
+// because a fork is only ever postponed.
+func latestDate(o watcher.Outlook, name string, published watcher.Fork) watcher.Fork {
+	latest := published
 	for _, n := range o.Nodes {
-		if n.Gloas.At.After(latest.At) {
-			latest = n.Gloas
+		if own := ForkOfNode(n, name); own.At.After(latest.At) {
+			latest = own
 		}
 	}
 	return latest
 }
 
-// IsGloasNear reports whether the fork is at most two weeks in the future or in the past. A chain
-// that starts with Gloas at genesis has nothing to prepare.
-func (f *Facts) IsGloasNear() bool {
-	return f.Gloas.Epoch > 0 && f.Gloas.At.Sub(f.At).Abs() <= watcher.ForkNotice
+// These are the names of the forks that operators must prepare for.
+const (
+	Gloas = "Gloas"
+	Heze  = "Heze"
+)
+
+// ForkOfNode returns the date that a beacon node has for [Gloas] or [Heze], or the zero value.
+func ForkOfNode(n watcher.NodeSchedule, name string) watcher.Fork {
+	// A leader before 0.13.0 lists Heze as an unknown fork.
+	for _, fork := range slices.Concat([]watcher.Fork{n.Gloas}, n.Unknown) {
+		if fork.Name == name {
+			return fork
+		}
+	}
+	return watcher.Fork{}
+}
+
+// HezeDate returns the latest date of Heze that a beacon node knows, or the zero value.
+func (f *Facts) HezeDate() watcher.Fork { return latestDate(f.Outlook, Heze, watcher.Fork{}) }
+
+// NearForks returns those of Gloas and Heze that are at most two weeks in the future or in the
+// past. A chain that starts with a fork at genesis has nothing to prepare for it.
+func (f *Facts) NearForks() []watcher.Fork {
+	return slices.DeleteFunc([]watcher.Fork{f.Gloas, f.HezeDate()}, func(w watcher.Fork) bool { return !f.isNear(w) })
+}
+
+// IsGloasNear reports whether Gloas is among [Facts.NearForks].
+func (f *Facts) IsGloasNear() bool { return f.isNear(f.Gloas) }
+
+func (f *Facts) isNear(fork watcher.Fork) bool {
+	return fork.Epoch > 0 && fork.At.Sub(f.At).Abs() <= watcher.ForkNotice
 }
 
 // outlookAt advances the outlook to the time now. The outlook is what the leader last read about

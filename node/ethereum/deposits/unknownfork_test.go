@@ -32,22 +32,22 @@ func TestUnknownForkStopsDepositsOnceUntilTheyAreResumed(t *testing.T) {
 	s.Ask("a", 1)
 	requireUnpaid(waiting.BeaconUnreachable)
 
-	forks = watcher.ForkCheck{Asked: true, Answered: true, Unknown: []string{"Heze"}}
+	forks = watcher.ForkCheck{Asked: true, Answered: true, Unknown: []string{"Izar"}}
 	requireUnpaid(waiting.Stopped)
-	require.Contains(t, s.Detail(), "unknown fork, Heze")
+	require.Contains(t, s.Detail(), "unknown fork, Izar")
 	forks.Unknown = nil // The next leader's beacon node may know less.
 	d = s.controller()
 	leader = s.Begin()
 	requireUnpaid(waiting.Stopped)
 
-	forks.Unknown = []string{"Heze"}
+	forks.Unknown = []string{"Izar"}
 	s.Resume()
 	s.confirm(d, leader)
 	require.Equal(t, s.existing+1, s.Count())
 
-	forks.Unknown = []string{"Heze", "Izar"}
+	forks.Unknown = []string{"Izar", "Zeta"}
 	s.Ask("b", 1)
 	requireUnpaid(waiting.Stopped)
-	require.Contains(t, s.Detail(), "Izar")
+	require.Contains(t, s.Detail(), "Zeta")
 	require.NoError(t, s.Machine.View().Check())
 }

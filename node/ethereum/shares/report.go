@@ -45,12 +45,15 @@ type Report struct {
 // openapi.yaml.
 type ClientFindings struct {
 	Checked            bool    `json:"checked"`
+	Name               string  `json:"name,omitempty"`
 	Registers          bool    `json:"registers,omitempty"`
 	HasBuilders        bool    `json:"hasBuilders,omitempty"`
+	OwnBuilders        bool    `json:"ownBuilders,omitempty"`
 	LacksBuilderConfig bool    `json:"lacksBuilderConfig,omitempty"`
 	BuildersError      string  `json:"buildersError,omitempty"`
 	SettingsError      string  `json:"settingsError,omitempty"`
 	GloasEpoch         *uint64 `json:"gloasEpoch,omitempty"`
+	HezeEpoch          *uint64 `json:"hezeEpoch,omitempty"`
 }
 
 // PoolOfPod returns the pool whose keys a pod serves, as a pod of a shared pool or with an

@@ -2,8 +2,8 @@ package signer
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -23,6 +23,8 @@ const (
 	// maxSettingsError is the maximum length of ClientNote.SettingsError, in bytes. It has room for
 	// the errors of all settings.
 	maxSettingsError = 2048
+	// maxClientName is the maximum length of ClientNote.Client, in bytes.
+	maxClientName = 16
 )
 
 // ClientNote says what a node knows of a pod's validator client. Members of different versions
@@ -32,24 +34,35 @@ type ClientNote struct {
 	Pod       string `json:"pod"`
 	UID       string `json:"uid"`
 	Pool      string `json:"pool"`
+	// Client is the name of the validator client, or empty if its proxy reports none.
+	Client string `json:"client,omitempty"`
 	// NeedsBuilders is true if the client registers with relays, and neither the client nor its
 	// pool is known to have builders for the Gloas fork.
 	NeedsBuilders bool `json:"needsBuilders,omitempty"`
-	// LacksBuilderConfig is true if the client's keymanager API lacks the route builder_config,
-	// which came with Gloas.
+	// LacksBuilderConfig is true if the client's keymanager API lacks the route builder_config, so
+	// that the proxy can neither set nor read its builders.
 	LacksBuilderConfig bool `json:"lacksBuilderConfig,omitempty"`
 	// BuildersError says why the client does not have its pool's builders.
 	BuildersError string `json:"buildersError,omitempty"`
 	// SettingsError says why the client's other settings differ from the pool's settings.
 	SettingsError string `json:"settingsError,omitempty"`
-	// GloasEpoch is the epoch of the Gloas fork in the client's own schedule. ScheduleUnread is
-	// true if the proxy reports no such epoch.
+	// GloasEpoch and HezeEpoch are the epochs of those forks in the client's own schedule.
+	// ScheduleUnread is true if the proxy reports neither. Proxies and members before 0.13.0 report
+	// only GloasEpoch.
 	GloasEpoch     *uint64 `json:"gloasEpoch,omitempty"`
+	HezeEpoch      *uint64 `json:"hezeEpoch,omitempty"`
 	ScheduleUnread bool    `json:"scheduleUnread,omitempty"`
 	// NamedRecipient is when the client last had a message signed that names a fee recipient: a
 	// validator registration or proposer preferences.
 	NamedRecipient time.Time `json:"namedRecipient,omitzero"`
 }
+
+// Nimbus is the name that signer-proxy reports for that validator client.
+const Nimbus = "Nimbus"
+
+// TakesOnlyOwnBuilders reports whether a pool's builders cannot reach the client. The validator
+// client of Nimbus 26.12.1 stores and returns builder_config, but proposes by its flags alone.
+func (n ClientNote) TakesOnlyOwnBuilders() bool { return n.LacksBuilderConfig || n.Client == Nimbus }
 
 // clientTracker remembers what the requests and reports to this node have shown of each pod's
 // validator client.
@@ -96,6 +109,7 @@ func (c *clientTracker) recordFindings(now time.Time, p *fsmpb.Pod, findings sha
 	truncate := func(text string, limit int) string {
 		return strings.ToValidUTF8(text[:min(len(text), limit)], "")
 	}
+	findings.Name = truncate(findings.Name, maxClientName)
 	findings.BuildersError = truncate(findings.BuildersError, maxDetail)
 	findings.SettingsError = truncate(findings.SettingsError, maxSettingsError)
 	c.update(p, func(known *client) {
@@ -112,13 +126,19 @@ func (c *client) note(now time.Time, poolHasBuilders bool) (n ClientNote) {
 	if c.findings.Checked && !stillReports {
 		return n // The proxy now reports to another node, which has newer findings.
 	}
+	n.Client = c.findings.Name
 	n.NeedsBuilders = (c.registered || c.findings.Registers) && !c.findings.HasBuilders && !poolHasBuilders
 	n.LacksBuilderConfig = c.findings.LacksBuilderConfig
 	n.BuildersError = c.findings.BuildersError
+	if n.Client == Nimbus && poolHasBuilders && !c.findings.OwnBuilders {
+		n.BuildersError = cmp.Or(n.BuildersError, "the validator client of Nimbus 26.12.1 stores builders "+
+			"that the proxy sets, but asks only those of its flags")
+	}
 	if stillReports {
 		n.SettingsError = c.findings.SettingsError
 	}
 	n.GloasEpoch = c.findings.GloasEpoch
+	n.HezeEpoch = c.findings.HezeEpoch
 	n.ScheduleUnread = stillReports && n.GloasEpoch == nil
 	return n
 }
@@ -153,7 +173,7 @@ func (c *clientTracker) notes(view *fsm.View, now time.Time) (notes []ClientNote
 }
 
 // limitNotes limits the length of a list of notes. It keeps up to maxNotesOfKind notes of each
-// kind, and one note for each pool that needs builders.
+// kind. For each pool, it keeps one note that says that it needs builders, and one of each client.
 func limitNotes(notes []ClientNote) []ClientNote {
 	slices.SortFunc(notes, func(a, b ClientNote) int {
 		return cmp.Or(b.NamedRecipient.Compare(a.NamedRecipient), cmp.Compare(a.UID, b.UID))
@@ -168,21 +188,29 @@ func limitNotes(notes []ClientNote) []ClientNote {
 	var kept []ClientNote
 	for _, n := range notes {
 		reasons := []bool{
-			fits(n.NeedsBuilders, "pool "+n.Pool, 1),
-			fits(n.LacksBuilderConfig, "route", maxNotesOfKind),
+			fits(n.NeedsBuilders && !n.TakesOnlyOwnBuilders(), "pool "+n.Pool, 1),
+			fits(n.NeedsBuilders && n.TakesOnlyOwnBuilders(), "route "+n.Pool, maxNotesOfKind),
+			fits(n.Client != "", "client "+n.Client+" "+n.Pool, 1),
 			fits(n.BuildersError != "", "error", maxNotesOfKind),
 			fits(n.SettingsError != "", "settings", maxNotesOfKind),
 			fits(!n.NamedRecipient.IsZero(), "recipient", maxNotesOfKind),
 			fits(n.ScheduleUnread, "unread", maxNotesOfKind),
-			// Each Gloas epoch counts as a separate kind, so that the notes of updated clients
-			// cannot displace the note of an outdated client.
-			n.GloasEpoch != nil && fits(true, fmt.Sprint("epoch ", *n.GloasEpoch), maxNotesOfKind),
+			// Each schedule counts as a separate kind, so that the notes of updated clients cannot
+			// displace the note of an outdated client.
+			fits(n.GloasEpoch != nil, "epochs "+epochText(n.GloasEpoch)+" "+epochText(n.HezeEpoch), maxNotesOfKind),
 		}
 		if slices.Contains(reasons, true) {
 			kept = append(kept, n)
 		}
 	}
 	return kept
+}
+
+func epochText(epoch *uint64) string {
+	if epoch == nil {
+		return ""
+	}
+	return strconv.FormatUint(*epoch, 10)
 }
 
 // Clients returns this node's notes about the pods' validator clients.

@@ -43,39 +43,58 @@ func TestClientProblemsAreNoted(t *testing.T) {
 			false,
 			ClientNote{},
 		},
+		"it is Nimbus, and has its builders from flags": {
+			client{reported: now, findings: findings{Checked: true, Name: Nimbus, OwnBuilders: true}},
+			true,
+			ClientNote{Client: Nimbus, ScheduleUnread: true},
+		},
 		"it shows its schedule": {
-			client{reported: now, findings: findings{Checked: true, GloasEpoch: new(uint64(7))}},
+			client{reported: now, findings: findings{
+				Checked: true, Name: "Lighthouse", GloasEpoch: new(uint64(7)), HezeEpoch: new(uint64(8)),
+			}},
 			false,
-			ClientNote{GloasEpoch: new(uint64(7))},
+			ClientNote{Client: "Lighthouse", GloasEpoch: new(uint64(7)), HezeEpoch: new(uint64(8))},
 		},
 	} {
 		require.Equal(t, tc.want, tc.client.note(now, tc.poolHasBuilders), name)
 	}
 }
 
+func TestNimbusLacksTheBuildersThatItAccepts(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	c := client{reported: now, findings: shares.ClientFindings{Checked: true, Name: Nimbus, HasBuilders: true}}
+	require.Contains(t, c.note(now, true).BuildersError, "only those of its flags")
+	require.Empty(t, c.note(now, false).BuildersError)
+}
+
 func TestManyClientNotesHideNoPool(t *testing.T) {
 	t.Parallel()
-	notes := []ClientNote{{UID: "last", Pool: "small", NeedsBuilders: true}}
+	notes := []ClientNote{{UID: "last", Pool: "small", NeedsBuilders: true}, {UID: "only", Client: "Nimbus"}}
 	for i := range 1000 {
 		notes = append(notes, ClientNote{
 			UID: strconv.Itoa(i), Pool: "large", NeedsBuilders: true, LacksBuilderConfig: true,
 		})
 	}
 	kept := limitNotes(notes)
-	require.Len(t, kept, maxNotesOfKind+1)
+	require.Len(t, kept, maxNotesOfKind+2)
 	require.Equal(t, "small", kept[maxNotesOfKind].Pool)
+	require.Equal(t, "Nimbus", kept[maxNotesOfKind+1].Client)
 }
 
 func TestUpdatedClientsHideNoOutdatedOne(t *testing.T) {
 	t.Parallel()
-	outdated := ClientNote{UID: "last", GloasEpoch: new(uint64(7))}
-	notes := []ClientNote{outdated}
-	for i := range 1000 {
-		notes = append(notes, ClientNote{UID: strconv.Itoa(i), GloasEpoch: new(uint64(9))})
+	gloas, heze, never := new(uint64(8)), new(uint64(9)), new(uint64(1<<63-1))
+	outdated := []ClientNote{
+		{UID: "x", GloasEpoch: never, HezeEpoch: never},
+		{UID: "y", GloasEpoch: gloas, HezeEpoch: never},
+		{UID: "z", GloasEpoch: gloas},
 	}
-	kept := limitNotes(notes)
-	require.Len(t, kept, maxNotesOfKind+1)
-	require.Contains(t, kept, outdated)
+	var notes []ClientNote
+	for i := range 1000 {
+		notes = append(notes, ClientNote{UID: strconv.Itoa(i), GloasEpoch: gloas, HezeEpoch: heze})
+	}
+	require.Equal(t, outdated, limitNotes(append(notes, outdated...))[maxNotesOfKind:])
 }
 
 func TestRefusedSettingOfADroppedPodIsNoted(t *testing.T) {

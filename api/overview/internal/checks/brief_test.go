@@ -30,8 +30,8 @@ func TestForkItemNamesOnlyTheCallersOwnPods(t *testing.T) {
 	t.Parallel()
 	c := factstest.New()
 	f := c.Facts(facts.Report{Clients: []signer.ClientNote{
-		{Namespace: "ns", Pod: "mine", Pool: "lido", LacksBuilderConfig: true},
-		{Namespace: "ns", Pod: "theirs", Pool: "acme", LacksBuilderConfig: true, NeedsBuilders: true},
+		{Namespace: "ns", Pod: "mine", Pool: "lido", GloasEpoch: new(uint64(7))},
+		{Namespace: "ns", Pod: "theirs", Pool: "acme", GloasEpoch: new(uint64(7)), NeedsBuilders: true},
 	}})
 	f.Gloas = watcher.Fork{Name: "Gloas", Epoch: 110, At: f.At.Add(10 * f.Epoch)}
 	it := onlyItemOf(t, &gloasReadiness, f)

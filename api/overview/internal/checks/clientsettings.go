@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/api/overview/facts"
-	"github.com/keysteward/keysteward/api/overview/internal/scope"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
@@ -14,8 +13,8 @@ var (
 	BuildersNotSet = &Kind{
 		Code: "builders-not-set", Severity: warning, Area: wire.AreaKeys,
 		Alert: generalAlert, Runbook: "prepare-for-a-fork",
-		When: "for a minute, a pod's validator client has not accepted its pool's " +
-			"[builders](../validators/pools.md#builders)",
+		When: "a pod's validator client cannot take its pool's [builders](../validators/pools.md#builders) " +
+			"from the proxy, or has refused them for a minute",
 	}
 	SettingRefused = &Kind{
 		Code: "setting-refused", Severity: warning, Area: wire.AreaKeys,
@@ -36,13 +35,12 @@ func settingItems(f *facts.Facts) (items []Item) {
 	addOnce := func(it Item) {
 		if key := (itemID{kind: it.Kind, object: it.Object}); !named[key] {
 			named[key] = true
-			it.Grace = clientSettingsGrace
 			items = append(items, it)
 		}
 	}
 	for _, n := range f.ClientNotes() {
 		if n.BuildersError != "" {
-			addOnce(buildersItem(f, n))
+			addOnce(buildersItem(n))
 		}
 		if n.SettingsError != "" {
 			addOnce(refusedSettingItem(n))
@@ -51,24 +49,28 @@ func settingItems(f *facts.Facts) (items []Item) {
 	return items
 }
 
-func buildersItem(f *facts.Facts, n signer.ClientNote) Item {
+func buildersItem(n signer.ClientNote) Item {
 	it := podItem(BuildersNotSet, &fsmpb.Pod{Namespace: n.Namespace, Name: n.Pod}, time.Time{})
-	if n.LacksBuilderConfig && f.IsGloasNear() {
-		it.SummedUpIn = new(scope.Cluster()) // The item about the fork names the pod.
-	}
 	it.Title = it.Object + " lacks the builders of pool " + n.Pool
 	it.Text = withReason("It keeps signing, but its blocks can earn less after the Gloas fork", n.BuildersError)
-	it.Action = "Update its validator client and its signer-proxy, or change the setting that the client refuses. " +
-		"Lodestar refuses all builders if one has a cap above 0, " +
-		"unless it runs with --allowDangerousTrustedPayments."
+	if n.TakesOnlyOwnBuilders() {
+		// Further attempts cannot succeed, so there is no grace.
+		it.Action = onlyOwnBuildersAdvice(n.Client)
+		return it
+	}
+	it.Grace = clientSettingsGrace
+	it.Action = "Change the setting that the client refuses. A cap above 0 needs " +
+		"--allowDangerousTrustedPayments in Lodestar, and --allow-trusted-payments in Grandine. " +
+		"If that does not help, do without the pool's list. " + ownBuildersAdvice(n.Client)
 	return it
 }
 
 func refusedSettingItem(n signer.ClientNote) Item {
 	it := podItem(SettingRefused, &fsmpb.Pod{Namespace: n.Namespace, Name: n.Pod}, time.Time{})
+	it.Grace = clientSettingsGrace
 	it.Title = it.Object + " refuses a setting of its pool"
 	it.Text = withReason("Its signer-proxy cannot configure the validator client", n.SettingsError)
 	it.Action = "Remove the value from the client's own proposer settings, or update the client. " +
-		"Prysm refuses a gas limit without --enable-builder: if you use no builders, remove gasLimit from the pool."
+		"Prysm 7.5.0 takes a gas limit without --enable-builder, which older releases can refuse."
 	return it
 }

@@ -3,6 +3,7 @@ package checks
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -12,12 +13,13 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
+	"github.com/keysteward/keysteward/node/ethereum/signer"
 )
 
 var ForkUnprepared = &Kind{
 	Code: "fork-unprepared", Severity: warning, Area: wire.AreaKeys,
 	Alert: "KeystewardForkUnprepared", Runbook: "prepare-for-a-fork",
-	When: "within 14 days of Gloas, a beacon node, a validator client or a pool is " +
+	When: "within 14 days of Gloas or Heze, a beacon node, a validator client or a pool is " +
 		"[not ready for it](../validators/forks.md#what-status-checks)",
 }
 
@@ -50,20 +52,27 @@ func (c *forkCause) visibleTo(caller *access.Caller) forkCause {
 	return part
 }
 
-var gloasReadiness = Check{Kinds: []*Kind{ForkUnprepared}, Find: gloasItems}
+var gloasReadiness = Check{Kinds: []*Kind{ForkUnprepared}, Find: forkItems}
 
-// gloasItems returns one item that lists everything that the fork would break.
-func gloasItems(f *facts.Facts) []Item {
-	if !f.IsGloasNear() {
-		return nil
+// forkItems returns one item for each fork, which lists everything that the fork would break.
+func forkItems(f *facts.Facts) (items []Item) {
+	for _, fork := range f.NearForks() {
+		causes := dateCauses(f, fork)
+		if fork.Name == facts.Gloas {
+			causes = slices.Concat(causes, builderCauses(f), gasCauses(f))
+		}
+		causes = slices.DeleteFunc(causes, func(c forkCause) bool { return len(c.names) == 0 })
+		if len(causes) > 0 {
+			items = append(items, forkItem(f, fork, causes))
+		}
 	}
-	causes := gloasCauses(f)
-	if len(causes) == 0 {
-		return nil
-	}
-	it := Item{Kind: ForkUnprepared, Object: f.Gloas.Name, Title: "Validators are not ready for Gloas"}
-	it.Text, it.Action = forkTexts(f.Gloas, causes)
-	it.Text += " " + UncheckedForGloas(f)
+	return items
+}
+
+func forkItem(f *facts.Facts, fork watcher.Fork, causes []forkCause) Item {
+	it := Item{Kind: ForkUnprepared, Object: fork.Name, Title: "Validators are not ready for " + fork.Name}
+	it.Text, it.Action = forkTexts(fork, causes)
+	it.Text += " " + UncheckedForForks(f)
 	for _, c := range causes {
 		it.Scope = it.Scope.AlsoFor(c.scopes...)
 	}
@@ -74,10 +83,10 @@ func gloasItems(f *facts.Facts) []Item {
 				own = append(own, part)
 			}
 		}
-		text, action := forkTexts(f.Gloas, own)
-		return Brief{Object: f.Gloas.Name, Text: text + " Keysteward cannot check everything.", Action: action}
+		text, action := forkTexts(fork, own)
+		return Brief{Object: fork.Name, Text: text + " Keysteward cannot check everything.", Action: action}
 	}
-	return []Item{it}
+	return it
 }
 
 func forkTexts(fork watcher.Fork, causes []forkCause) (text, action string) {
@@ -91,57 +100,102 @@ func forkTexts(fork watcher.Fork, causes []forkCause) (text, action string) {
 	return strings.Join(texts, " "), strings.Join(remedies, " ")
 }
 
-func gloasCauses(f *facts.Facts) []forkCause {
+// ClientEpoch returns the epoch that a pod's validator client has for a fork, or nil if that is
+// unknown.
+func ClientEpoch(n signer.ClientNote, fork watcher.Fork) *uint64 {
+	if fork.Name == facts.Heze {
+		return n.HezeEpoch
+	}
+	return n.GloasEpoch
+}
+
+// dateCauses names the beacon nodes and validator clients whose own schedule lacks the fork's date.
+func dateCauses(f *facts.Facts, fork watcher.Fork) []forkCause {
 	nodes := forkCause{
 		problem: "Beacon nodes that would leave the chain, because they have no date or an earlier date for the fork",
 		remedy:  "Update these beacon nodes and their execution clients.",
 	}
 	pods := forkCause{
-		problem: "Pods that would miss every duty, because their validator client does not serve builder_config " +
-			"and probably does not support the fork",
-		remedy: "Update the image of these pods.",
-	}
-	dates := forkCause{
 		problem: "Pods that would miss every duty, " +
 			"because their validator client has no date or a different date for the fork",
 		remedy: "Give these pods an image whose release notes name this date.",
 	}
-	builders := forkCause{
-		problem: "Pools that register with relays but have no builders, and would get no bids from relays",
-		remedy: "Add builders to these pools, and set maxExecutionPaymentGwei for each builder. If it is 0, a bid " +
-			"that consists only of a promised payment never wins.",
-	}
-	gas := forkCause{
-		problem: fmt.Sprintf("Pools whose gasLimit overrides the network's gas limit of %d", scheduledGasLimit(f)),
-		remedy:  "Remove gasLimit from these pools once the fork has begun, or set it to the network's gas limit.",
-	}
 	for _, n := range f.Outlook.Nodes {
-		if n.Read && n.Gloas.Epoch != f.Gloas.Epoch {
+		if n.Read && facts.ForkOfNode(n, fork.Name).Epoch != fork.Epoch {
 			nodes.add(n.Host, scope.Cluster().AlsoFor(everyPool(f.View)...))
 		}
 	}
 	for _, n := range f.ClientNotes() {
-		pod := scope.PodInPool(n.Namespace, n.Pod, n.Pool)
-		if n.GloasEpoch != nil && *n.GloasEpoch != f.Gloas.Epoch {
-			dates.add(pod.Name(), pod)
-		} else if n.LacksBuilderConfig {
+		if epoch := ClientEpoch(n, fork); epoch != nil && *epoch != fork.Epoch {
+			pod := scope.PodInPool(n.Namespace, n.Pod, n.Pool)
 			pods.add(pod.Name(), pod)
 		}
-		if n.NeedsBuilders {
-			builders.add(n.Pool, scope.Pool(n.Pool))
+	}
+	return []forkCause{nodes, pods}
+}
+
+// builderCauses names the pools and pods that register with relays, and have no builders. Pods
+// that a pool's builders would not reach are named by client, because the remedy differs.
+func builderCauses(f *facts.Facts) []forkCause {
+	pools := forkCause{
+		problem: "Pools that register with relays but have no builders, and would get no bids from relays",
+		remedy: "Add builders to these pools, and set maxExecutionPaymentGwei for each builder. If it is 0, a bid " +
+			"that consists only of a promised payment never wins.",
+	}
+	byAdvice := make(map[string]forkCause)
+	for _, n := range f.ClientNotes() {
+		switch {
+		case !n.NeedsBuilders:
+		case n.TakesOnlyOwnBuilders():
+			pod := scope.PodInPool(n.Namespace, n.Pod, n.Pool)
+			advice := onlyOwnBuildersAdvice(n.Client)
+			pods := byAdvice[advice]
+			pods.problem = "Pods that register with relays, but whose client takes no builders from the proxy"
+			pods.remedy = advice
+			pods.add(pod.Name(), pod)
+			byAdvice[advice] = pods
+		default:
+			pools.add(n.Pool, scope.Pool(n.Pool))
 		}
 	}
-	if slices.Contains(builders.names, fsm.DefaultPool) {
-		builders.remedy += " The default pool cannot have builders: move its keys to a named pool."
+	if slices.Contains(pools.names, fsm.DefaultPool) {
+		pools.remedy += " The default pool cannot have builders: move its keys to a named pool."
 	}
-	if scheduled := scheduledGasLimit(f); scheduled != 0 {
-		for _, pool := range poolsWithOtherGasLimit(f.View, scheduled) {
-			gas.add(pool, scope.Pool(pool))
+	causes := []forkCause{pools}
+	for _, advice := range slices.Sorted(maps.Keys(byAdvice)) {
+		causes = append(causes, byAdvice[advice])
+	}
+	return causes
+}
+
+// gasCauses names the pools whose blocks would vote against the scheduled gas limit. No remedy is
+// to remove gasLimit, because Nimbus needs it, and any pool can have a Nimbus that is not
+// recognized.
+func gasCauses(f *facts.Facts) []forkCause {
+	scheduled := scheduledGasLimit(f)
+	if scheduled == 0 {
+		return nil
+	}
+	other := forkCause{
+		problem: fmt.Sprintf("Pools whose gasLimit overrides the network's gas limit of %d", scheduled),
+		remedy:  fmt.Sprintf("Change gasLimit to %d in the pools that have another value.", scheduled),
+	}
+	missing := forkCause{
+		problem: fmt.Sprintf("Pools without gasLimit whose Nimbus ignores the network's gas limit of %d", scheduled),
+		remedy:  fmt.Sprintf("Set gasLimit to %d in the pools with Nimbus.", scheduled),
+	}
+	for _, pool := range poolsWithOtherGasLimit(f.View, scheduled) {
+		other.add(pool, scope.Pool(pool))
+	}
+	for _, n := range f.ClientNotes() {
+		if n.Client == signer.Nimbus && f.View.Pool(n.Pool).GetSettings().GetGasLimit() == 0 {
+			missing.add(n.Pool, scope.Pool(n.Pool))
 		}
 	}
-	return slices.DeleteFunc([]forkCause{nodes, dates, pods, builders, gas}, func(c forkCause) bool {
-		return len(c.names) == 0
-	})
+	if slices.Contains(missing.names, fsm.DefaultPool) {
+		missing.remedy += " The default pool cannot have gasLimit: move its keys to a named pool."
+	}
+	return []forkCause{other, missing}
 }
 
 // scheduledGasLimit returns the gas limit that the network has scheduled. It returns 0 if no beacon
@@ -164,8 +218,8 @@ func poolsWithOtherGasLimit(view *fsm.View, gas uint64) (names []string) {
 	return names
 }
 
-// UncheckedForGloas returns a sentence that lists the preparations that the cluster cannot check.
-func UncheckedForGloas(f *facts.Facts) string {
+// UncheckedForForks returns a sentence that lists the preparations that the cluster cannot check.
+func UncheckedForForks(f *facts.Facts) string {
 	unchecked := []string{
 		"execution clients", "beacon nodes that are not in --beacon-api", "pods without the proxy's --keymanager-url",
 		"the fork schedule of validator clients, except for Lighthouse",
@@ -180,7 +234,14 @@ func UncheckedForGloas(f *facts.Facts) string {
 	if len(silent) > 0 {
 		unchecked = append(unchecked, "beacon nodes that have not answered ("+FirstNames(silent)+")")
 	}
-	if pools := poolsWithOtherGasLimit(f.View, 0); len(pools) > 0 && scheduledGasLimit(f) == 0 {
+	if f.HezeDate().Name == "" {
+		unchecked = append(unchecked, "Heze, because no beacon node has a date for it")
+	}
+	switch pools := poolsWithOtherGasLimit(f.View, 0); {
+	case !f.IsGloasNear():
+	case scheduledGasLimit(f) != 0:
+		unchecked = append(unchecked, "whether a pool needs gasLimit for a Nimbus that no proxy has recognized")
+	case len(pools) > 0:
 		unchecked = append(unchecked, "gasLimit, because no beacon node has a schedule for it ("+FirstNames(pools)+")")
 	}
 	return "Not checked: " + strings.Join(unchecked, "; ") + "."

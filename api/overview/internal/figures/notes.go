@@ -2,6 +2,7 @@ package figures
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/events"
@@ -16,7 +17,7 @@ import (
 func Notes(f *facts.Facts, items *checks.List, c *access.Caller, keys *wire.KeyFigures) []string {
 	notes := poolNotes(f, keys.Pools)
 	if keys.Pods > 0 {
-		notes = append(notes, gloasNotes(f, items, c)...)
+		notes = append(notes, forkNotes(f, items, c)...)
 	}
 	if !c.Limited() {
 		notes = append(notes, auditNotes(f)...)
@@ -68,27 +69,32 @@ func hasEmptyBuilders(p wire.Pool) bool { return p.Spec.Builders != nil && len(*
 
 func hasWarnings(p wire.Pool) bool { return len(p.Warnings) > 0 }
 
-// gloasNotes says what is unchecked, so that the absence of an item is not taken for readiness.
-func gloasNotes(f *facts.Facts, items *checks.List, c *access.Caller) (notes []string) {
-	if !f.IsGloasNear() {
-		return nil
-	}
-	var pods []string
-	for _, n := range f.ClientNotes() {
-		if n.ScheduleUnread && c.Sees(n.Namespace, n.Pod) {
-			pods = append(pods, format.PodName(n.Namespace, n.Pod))
+// forkNotes says what is unchecked, so that the absence of an item is not taken for readiness.
+func forkNotes(f *facts.Facts, items *checks.List, c *access.Caller) (notes []string) {
+	forks := f.NearForks()
+	for _, fork := range forks {
+		var pods []string
+		for _, n := range f.ClientNotes() {
+			hasProxy := n.ScheduleUnread || n.GloasEpoch != nil
+			if hasProxy && checks.ClientEpoch(n, fork) == nil && c.Sees(n.Namespace, n.Pod) {
+				pods = append(pods, format.PodName(n.Namespace, n.Pod))
+			}
+		}
+		if len(pods) > 0 {
+			notes = append(notes,
+				"Pods whose validator client's fork schedule cannot be read: "+checks.FirstNames(pods)+
+					". Make sure that the client's release notes list the "+fork.Name+" fork at "+
+					fork.At.Format(checks.ForkTimeLayout)+".")
 		}
 	}
-	if len(pods) > 0 {
-		notes = append(notes,
-			"Pods whose validator client's fork schedule cannot be read: "+checks.FirstNames(pods)+
-				". Make sure that the client's release notes list the Gloas fork at "+
-				f.Gloas.At.Format(checks.ForkTimeLayout)+".")
-	}
 	coveredByItem := items.First(checks.ForkUnprepared) != nil
-	if !coveredByItem && !c.Limited() {
-		const incomplete = "Keysteward cannot verify the whole Gloas checklist in docs/validators/forks.md. "
-		notes = append(notes, incomplete+checks.UncheckedForGloas(f))
+	if len(forks) > 0 && !coveredByItem && !c.Limited() {
+		var names []string
+		for _, fork := range forks {
+			names = append(names, fork.Name)
+		}
+		notes = append(notes, "Keysteward cannot verify the whole "+strings.Join(names, " and ")+
+			" checklist in docs/validators/forks.md. "+checks.UncheckedForForks(f))
 	}
 	return notes
 }
