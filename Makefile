@@ -189,16 +189,18 @@ devnet devnet-test: export DEVNET_CLIENTS = $(CLIENTS)
 devnet devnet-test: export DEVNET_PRESET = $(PRESET)
 devnet devnet-test: export DEVNET_SLOT = $(SLOT)
 devnet devnet-test: export DEVNET_GLOAS = $(GLOAS)
+devnet devnet-test: export DEVNET_HEZE = $(HEZE)
+devnet devnet-test: export DEVNET_GETH = $(GETH)
 devnet devnet-test: export DEVNET_DIR ?= .devnet
 
 .PHONY: devnet
-devnet: setup ## start geth, Prysm and three nodes until Ctrl-C; CLIENTS=folder of Prysm, PRESET=minimal SLOT=3s GLOAS=epoch of that fork
+devnet: setup ## start geth, Prysm and three nodes until Ctrl-C; CLIENTS=folder of Prysm 7.5, PRESET=minimal SLOT=3s GLOAS=epoch HEZE=epoch GETH=program
 	@go build -o bin/keysteward-devnet ./cluster/test/devnet/keysteward-devnet
 	@exec bin/keysteward-devnet
 
 .PHONY: devnet-test
 devnet-test: setup ## walk a stake's life there, and check the duties that the beacon chain saw; same variables, RUN=TestLife runs one
-	@cd cluster/test/devnet && go test -tags devnet -vet=off -count 1 -timeout 0 -v -run '$(or $(RUN),TestBadDays|TestConfirming|TestCopies|TestEveryPoolField|TestExits|TestFigures|TestGenesis|TestGloas|TestGrid|TestLateBlocks|TestLife|TestPools|TestShared|TestTotalLoss|TestWatching)'
+	@cd cluster/test/devnet && go test -tags devnet -vet=off -count 1 -timeout 0 -v -run '$(or $(RUN),TestBadDays|TestConfirming|TestCopies|TestEveryPoolField|TestExits|TestFigures|TestForks|TestGenesis|TestGloas|TestGrid|TestLateBlocks|TestLife|TestPools|TestShared|TestTotalLoss|TestWatching)'
 
 .PHONY: setup
 setup: ## check the required programs

@@ -142,19 +142,6 @@ func (d *outageTest) awaitBlame(code string, epochs uint64) {
 	d.logf(d.T, "%s", d.keysteward(d.T, "pools", "get", poolName))
 }
 
-// awaitProposals waits until the pool's keys have had this number of further slots to propose in.
-func (d *outageTest) awaitProposals(count int) {
-	ours := d.validators()
-	for range count {
-		d.awaitProposer(d.T, func(index uint64) bool { return slices.Contains(ours, index) })
-	}
-	d.awaitSlot(d.T, d.Now()+1)
-}
-
-func (d *outageTest) validators() []uint64 {
-	return (&pod{devnetTest: d.devnetTest, keys: d.keys}).indexes(d.T)
-}
-
 func (d *outageTest) awaitFailure(p *poolPod, epochs uint64) {
 	d.awaitTimed("the failure of "+p.name, epochs, func() bool { return p.status().State == "failed" && !p.isReady() })
 }

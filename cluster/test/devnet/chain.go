@@ -1,6 +1,7 @@
 package devnet
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -9,6 +10,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"math/big"
 	"net"
@@ -16,6 +18,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/ethereum/go-ethereum/common"
 	"github.com/ethereum/go-ethereum/core"
 	"github.com/ethereum/go-ethereum/core/types"
 	"github.com/ethereum/go-ethereum/crypto"
@@ -28,6 +31,8 @@ const (
 	loopback   = "127.0.0.1"
 	chainID    = 32382 // no public network has it
 	configFile = "beacon-config.yaml"
+	// genesisFile is the genesis of the execution chain.
+	genesisFile = "genesis.json"
 	// depositsFile has the validators of the genesis state, if these validators use the cluster's
 	// keys.
 	depositsFile = "genesis-deposits.json"
@@ -46,7 +51,7 @@ var configTemplate string
 // gethConfig disables the peer-to-peer port, because no flag of geth can do that.
 const gethConfig = "[Node.P2P]\nListenAddr = \"\"\nNoDial = true\n"
 
-func (d *Devnet) startChain(ctx context.Context, geth string) error {
+func (d *Devnet) startChain(ctx context.Context) error {
 	if err := d.writeGenesis(ctx); err != nil {
 		return err
 	}
@@ -63,12 +68,12 @@ func (d *Devnet) startChain(ctx context.Context, geth string) error {
 	d.BeaconRPC = net.JoinHostPort(loopback, rpc)
 	d.BeaconAPI = "http://" + net.JoinHostPort(loopback, api)
 	d.ExecutionRPC = "http://" + net.JoinHostPort(loopback, execution)
-	if err := Run(ctx, geth, "init", "--datadir", d.Path("geth"), d.Path("genesis.json")); err != nil {
+	if err := Run(ctx, d.Geth, "init", "--datadir", d.Path("geth"), d.Path(genesisFile)); err != nil {
 		return err
 	}
 	id := strconv.Itoa(chainID)
 	return errors.Join(
-		d.Launch(ctx, "geth", geth, "--config", d.Path("geth.toml"), "--datadir", d.Path("geth"), "--networkid", id,
+		d.Launch(ctx, "geth", d.Geth, "--config", d.Path("geth.toml"), "--datadir", d.Path("geth"), "--networkid", id,
 			"--nodiscover", "--maxpeers", "0", "--nat", "none", "--bootnodes", "", "--discovery.dns", "",
 			"--ipcdisable", "--syncmode", "full", "--history.transactions", "0", "--cache", "128",
 			"--http", "--http.addr", loopback, "--http.port", execution,
@@ -93,19 +98,14 @@ func (d *Devnet) prysmFlags() []string {
 	}
 }
 
-// ValidatorFlags connect Prysm's validator client to this chain.
+// ValidatorFlags connect Prysm's validator client to this chain. With the REST provider it uses the
+// standard API. The gRPC provider only replaces the default port, which may be another chain's.
 func (d *Devnet) ValidatorFlags() []string {
 	return append(d.prysmFlags(), "--beacon-rpc-provider="+d.BeaconRPC, "--beacon-rest-api-provider="+d.BeaconAPI)
 }
 
 // Validator is the path of Prysm's validator client.
 func (d *Devnet) Validator() string { return d.Prysm[validatorClient] }
-
-func (d *Devnet) launchInterop(ctx context.Context, name string, first, count int) error {
-	return d.Launch(ctx, name, d.Validator(),
-		append(d.ValidatorFlags(), "--datadir", d.Path(name), "--wallet-dir", d.Path(name, "wallet"),
-			"--interop-start-index", strconv.Itoa(first), "--interop-num-validators", strconv.Itoa(count))...)
-}
 
 func (d *Devnet) writeGenesis(ctx context.Context) error {
 	delay := genesisDelay * d.Slot
@@ -122,16 +122,20 @@ func (d *Devnet) writeGenesis(ctx context.Context) error {
 		"PRESET": d.Preset, "SECONDS": fmt.Sprint(d.Slot.Seconds()), "FORK_EPOCH": strconv.Itoa(ForkEpoch),
 		"CHAIN_ID": strconv.Itoa(chainID), "CONTRACT": depositContract.Hex(),
 		"GLOAS_EPOCH": strconv.FormatUint(cmp.Or(d.Gloas, math.MaxUint64), 10),
+		"HEZE_EPOCH":  strconv.FormatUint(cmp.Or(d.Heze, math.MaxUint64), 10),
 	}
-	execution, err := json.Marshal(d.executionGenesis())
+	dev, err := d.devGenesis(ctx)
 	if err != nil {
-		return fmt.Errorf("encode the execution genesis: %w", err)
+		return err
+	}
+	if err := d.writeExecutionGenesis(d.executionGenesis(dev.Alloc)); err != nil {
+		return err
 	}
 	var jwt [32]byte
 	_, _ = rand.Read(jwt[:]) // never fails
 	for name, content := range map[string]string{
-		configFile:     os.Expand(configTemplate, func(name string) string { return values[name] }),
-		"genesis.json": string(execution), "geth.toml": gethConfig, "jwt": hex.EncodeToString(jwt[:]),
+		configFile:  os.Expand(configTemplate, func(name string) string { return values[name] }),
+		"geth.toml": gethConfig, "jwt": hex.EncodeToString(jwt[:]),
 	} {
 		if err := os.WriteFile(d.Path(name), []byte(content), 0o600); err != nil {
 			return err
@@ -140,10 +144,79 @@ func (d *Devnet) writeGenesis(ctx context.Context) error {
 	generate := []string{
 		"testnet", "generate-genesis", "--fork", "electra", "--chain-config-file", d.Path(configFile),
 		"--genesis-time", strconv.FormatInt(d.genesis.Unix(), 10), "--output-ssz", d.Path("genesis.ssz"),
-		"--geth-genesis-json-in", d.Path("genesis.json"), "--geth-genesis-json-out", d.Path("genesis.json"),
+		"--geth-genesis-json-in", d.Path(genesisFile), "--geth-genesis-json-out", d.Path(genesisFile),
 	}
 	if err := Run(ctx, d.Prysm[prysmctl], append(generate, validators...)...); err != nil {
 		return fmt.Errorf("create the genesis state (if Prysm's preset is not %s, set PRESET): %w", d.Preset, err)
+	}
+	return d.scheduleExecutionForks()
+}
+
+// scheduleExecutionForks adds the forks after Osaka. It must follow prysmctl, which rewrites the
+// file without the forks that its own version of go-ethereum lacks.
+func (d *Devnet) scheduleExecutionForks() error {
+	raw, err := os.ReadFile(d.Path(genesisFile))
+	if err != nil {
+		return err
+	}
+	var genesis core.Genesis
+	if err := json.Unmarshal(raw, &genesis); err != nil {
+		return fmt.Errorf("read the execution genesis that prysmctl wrote to %s: %w", d.Path(genesisFile), err)
+	}
+	timeOf := func(epoch uint64) *uint64 {
+		if epoch == 0 {
+			return nil
+		}
+		return new(uint64(max(0, d.TimeOf(d.FirstSlot(epoch)).Unix())))
+	}
+	genesis.Config.AmsterdamTime = timeOf(d.Gloas)
+	genesis.Config.BogotaTime = timeOf(d.Heze)
+	return d.writeExecutionGenesis(&genesis)
+}
+
+func (d *Devnet) writeExecutionGenesis(genesis *core.Genesis) error {
+	raw, err := json.Marshal(genesis)
+	if err != nil {
+		return fmt.Errorf("encode the execution genesis: %w", err)
+	}
+	return os.WriteFile(d.Path(genesisFile), raw, 0o600)
+}
+
+// devGenesis returns the genesis of geth's development chain, which has all forks that this geth
+// knows, and their system contracts.
+func (d *Devnet) devGenesis(ctx context.Context) (*core.Genesis, error) {
+	raw, err := output(ctx, d.Geth, "--dev", "dumpgenesis")
+	if err != nil {
+		return nil, fmt.Errorf("ask geth for its system contracts: %w", err)
+	}
+	genesis := &core.Genesis{Config: new(params.ChainConfig)}
+	if err := json.Unmarshal(raw, genesis); err != nil {
+		return nil, fmt.Errorf("read the output of %s --dev dumpgenesis: %w", d.Geth, err)
+	}
+	return genesis, nil
+}
+
+// checkHeze refuses programs that would start the chain, but cannot take it across Heze.
+func (d *Devnet) checkHeze(ctx context.Context) error {
+	if d.Heze == 0 {
+		return nil
+	}
+	// The help of --fork lists the supported forks.
+	help, err := output(ctx, d.Prysm[prysmctl], "testnet", "generate-genesis", "--help")
+	if err != nil {
+		return err
+	}
+	if !bytes.Contains(help, []byte("heze")) {
+		return fmt.Errorf("HEZE=%d: %s does not support that fork: set CLIENTS to a newer Prysm (docs/start/devnet.md)",
+			d.Heze, d.Prysm[prysmctl])
+	}
+	dev, err := d.devGenesis(ctx)
+	if err != nil {
+		return err
+	}
+	if dev.Config.BogotaTime == nil {
+		return fmt.Errorf("HEZE=%d: %s does not support Bogota: set GETH to a newer geth (docs/start/devnet.md)",
+			d.Heze, d.Geth)
 	}
 	return nil
 }
@@ -166,18 +239,17 @@ func (d *Devnet) writeSeedDeposits(ctx context.Context) error {
 		"--out", d.Path(depositsFile))
 }
 
-// executionGenesis has Hoodi's rules and deposit contract. prysmctl sets the times of the forks up
-// to Osaka.
-func (d *Devnet) executionGenesis() *core.Genesis {
+// executionGenesis has Hoodi's rules and deposit contract, and those accounts of dev that have
+// code. prysmctl sets the times of the forks up to Osaka.
+func (d *Devnet) executionGenesis(dev types.GenesisAlloc) *core.Genesis {
 	config := *params.HoodiChainConfig
 	config.ChainID = big.NewInt(chainID)
 	config.BPO1Time = nil
 	config.BPO2Time = nil
 	config.AmsterdamTime = nil
-	if d.Gloas > 0 {
-		config.AmsterdamTime = new(uint64(max(0, d.TimeOf(d.FirstSlot(d.Gloas)).Unix())))
-	}
-	alloc := core.SystemContractAllocs()
+	config.BogotaTime = nil
+	alloc := maps.Clone(dev)
+	maps.DeleteFunc(alloc, func(_ common.Address, a types.Account) bool { return len(a.Code) == 0 })
 	alloc[depositContract] = core.DefaultHoodiGenesisBlock().Alloc[depositContract]
 	alloc[d.Nodes.FundedAddress()] = types.Account{
 		Balance: new(big.Int).Mul(big.NewInt(1_000_000), big.NewInt(params.Ether)),

@@ -4,6 +4,7 @@
 package devnet
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -54,10 +55,16 @@ type Devnet struct {
 // [Options.SeedKeys] it starts the cluster at once, before genesis. It reports its progress to out.
 func Start(ctx context.Context, o Options, out io.Writer) (*Devnet, error) {
 	d := &Devnet{Options: o, running: map[string]<-chan struct{}{}}
-	fmt.Fprintln(out, "building keysteward and geth (first run: a few minutes)")
-	geth, err := programs.Find("geth") //nolint:contextcheck // Ctrl-C ends the build too
+	err := d.checkHeze(ctx)
 	if err != nil {
 		return nil, err
+	}
+	fmt.Fprintln(out, "building programs (first run: a few minutes)")
+	if d.Geth == "" {
+		d.Geth, err = programs.Find("geth") //nolint:contextcheck // Ctrl-C ends the build too
+		if err != nil {
+			return nil, err
+		}
 	}
 	d.Program, err = programs.Find("keysteward") //nolint:contextcheck // as above
 	if err != nil {
@@ -67,7 +74,7 @@ func Start(ctx context.Context, o Options, out io.Writer) (*Devnet, error) {
 		return nil, err
 	}
 	fmt.Fprintf(out, "starting geth and Prysm in %s: preset %s, epochs of %v\n", o.Dir, o.Preset, d.EpochTime())
-	err = d.startChain(ctx, geth)
+	err = d.startChain(ctx)
 	if err == nil && o.SeedKeys == 0 {
 		err = d.runUntilFinality(ctx, out)
 	}
@@ -205,9 +212,18 @@ func isClosed(c <-chan struct{}) bool {
 
 // Run runs a program to its end.
 func Run(ctx context.Context, program string, args ...string) error {
-	//nolint:gosec // the user's programs
-	if out, err := exec.CommandContext(ctx, program, args...).CombinedOutput(); err != nil {
-		return fmt.Errorf("%s %s: %w\n%s", program, args[0], err, out)
+	_, err := output(ctx, program, args...)
+	return err
+}
+
+// output runs a program to its end, and returns its standard output.
+func output(ctx context.Context, program string, args ...string) ([]byte, error) {
+	var log bytes.Buffer
+	cmd := exec.CommandContext(ctx, program, args...) //nolint:gosec // the user's programs
+	cmd.Stderr = &log
+	out, err := cmd.Output()
+	if err != nil {
+		return nil, fmt.Errorf("%s %s: %w\n%s%s", program, args[0], err, out, &log)
 	}
-	return nil
+	return out, nil
 }

@@ -80,6 +80,20 @@ func TestOptionsNeedTheClientBinaries(t *testing.T) {
 	require.ErrorContains(t, err, "PRESET=gnosis")
 	_, err = read("CLIENTS", "all", "SLOT", "2500ms")
 	require.ErrorContains(t, err, "SLOT=2500ms")
+
+	o, err = read("CLIENTS", "all", "GLOAS", "10", "HEZE", "11", "GETH", "own/geth")
+	require.NoError(t, err)
+	require.Equal(t, []uint64{10, 11}, []uint64{o.Gloas, o.Heze})
+	require.Equal(t, filepath.Join(root, "own", "geth"), o.Geth)
+	for want, variables := range map[string][]string{
+		"GLOAS=9: expected an epoch from 10": {"GLOAS", "9"},
+		"HEZE=12: expected an epoch from 13": {"GLOAS", "12", "HEZE", "12", "GETH", "geth"},
+		"HEZE=12: set GLOAS":                 {"HEZE", "12", "GETH", "geth"},
+		"HEZE=12: set GETH":                  {"GLOAS", "10", "HEZE", "12"},
+	} {
+		_, err = read(append(variables, "CLIENTS", "all")...)
+		require.ErrorContains(t, err, want)
+	}
 }
 
 func TestOnlyADevnetIsDeleted(t *testing.T) {

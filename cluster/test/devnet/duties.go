@@ -17,6 +17,8 @@ const (
 	Attestation Kind = "attestations"
 	Block       Kind = "blocks"
 	SyncMessage Kind = "sync messages"
+	// Payload is due for each block from Gloas on.
+	Payload Kind = "payloads"
 )
 
 // Duty is what a validator had to sign in a slot.
@@ -69,7 +71,7 @@ func (d *Devnet) attestations(ctx context.Context, epoch uint64) (list []Duty, e
 
 // blocksAndSyncMessages counts one sync message for each seat of the sync committee, in the slot
 // before the block that includes the message. If that block is missing, the sync messages do not
-// count as duties.
+// count as duties. From Gloas on, it also counts the payload of each block.
 func (d *Devnet) blocksAndSyncMessages(ctx context.Context, epoch uint64) (list []Duty, err error) {
 	proposers, err := d.Proposers(ctx, epoch)
 	if err != nil {
@@ -81,15 +83,7 @@ func (d *Devnet) blocksAndSyncMessages(ctx context.Context, epoch uint64) (list 
 		return nil, err
 	}
 	for slot := max(1, d.FirstSlot(epoch)); slot < d.FirstSlot(epoch+1); slot++ {
-		block, err := Ask[struct {
-			Message struct {
-				Body struct {
-					Sync struct {
-						Bits hexutil.Bytes `json:"sync_committee_bits"`
-					} `json:"sync_aggregate"`
-				}
-			}
-		}](ctx, d, fmt.Sprint("/eth/v2/beacon/blocks/", slot), "")
+		block, err := d.block(ctx, slot)
 		if err != nil && !errors.Is(err, errNotFound) {
 			return nil, err
 		}
@@ -97,7 +91,14 @@ func (d *Devnet) blocksAndSyncMessages(ctx context.Context, epoch uint64) (list 
 		if err != nil {
 			continue
 		}
-		bits := block.Message.Body.Sync.Bits
+		if block.Bid != nil {
+			landed, err := d.payloadLanded(ctx, slot, block.Bid.Message.BlockHash)
+			if err != nil {
+				return nil, err
+			}
+			list = append(list, Duty{Payload, slot, proposers[slot], landed})
+		}
+		bits := block.Sync.Bits
 		if 8*len(bits) != len(committee.Validators) {
 			return nil, fmt.Errorf("block %d has %d sync bits for %d seats",
 				slot, 8*len(bits), len(committee.Validators))
@@ -107,4 +108,35 @@ func (d *Devnet) blocksAndSyncMessages(ctx context.Context, epoch uint64) (list 
 		}
 	}
 	return list, nil
+}
+
+type blockBody struct {
+	Sync struct {
+		Bits hexutil.Bytes `json:"sync_committee_bits"`
+	} `json:"sync_aggregate"`
+	// Bid is nil before Gloas.
+	Bid *struct {
+		Message struct {
+			BlockHash       string `json:"block_hash"`
+			ParentBlockHash string `json:"parent_block_hash"`
+		}
+	} `json:"signed_execution_payload_bid"`
+}
+
+func (d *Devnet) block(ctx context.Context, slot uint64) (blockBody, error) {
+	block, err := Ask[struct{ Message struct{ Body blockBody } }](ctx, d,
+		fmt.Sprint("/eth/v2/beacon/blocks/", slot), "")
+	return block.Message.Body, err
+}
+
+// payloadLanded reports whether the next block builds on the payload of a slot. It is not enough
+// that the beacon node has the envelope, which may have come too late.
+func (d *Devnet) payloadLanded(ctx context.Context, slot uint64, hash string) (bool, error) {
+	for next := slot + 1; next < d.FirstSlot(d.EpochOf(slot)+2); next++ {
+		block, err := d.block(ctx, next)
+		if !errors.Is(err, errNotFound) {
+			return block.Bid != nil && block.Bid.Message.ParentBlockHash == hash, err
+		}
+	}
+	return false, nil
 }

@@ -26,6 +26,7 @@ import (
 func (g *forkTransition) checkForkVersions(t *testing.T) {
 	t.Helper()
 	g.assertNoVersionRefused(t)
+	g.alarms.May("client-outdated") // The request with the former version counts as the pod's.
 	assert.Equal(t, slices.Repeat([]string{strconv.Itoa(gloasEpoch)}, 3), g.metric(t, "keysteward_enforced_fork_epoch"))
 	status, text := g.signWithFormerVersion(t, g.FirstSlot(gloasEpoch)-1)
 	assert.Equal(t, http.StatusOK, status, text)

@@ -21,7 +21,10 @@ import (
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
 func TestEveryPoolField(t *testing.T) {
-	s, keys := newSharedPool(t, 1)
+	s, keys := newPoolWithoutReleases(t, 1, func(o *Options) {
+		// Prysm takes builders only if Gloas is scheduled. The test ends long before it.
+		o.Gloas, o.Heze = 1_000_000, 0
+	})
 	s.add(keys)
 	spec := apitest.FullPool(s.Nodes.FundedAddress().Hex(), poolRecipient)
 	_, err := s.client.Pool(poolName).Put(t.Context(), spec)
@@ -29,8 +32,7 @@ func TestEveryPoolField(t *testing.T) {
 	s.alarms.May("keys-lack-copies")
 	// The first block can have been prepared for the beacon node's default address.
 	s.alarms.May("block-paid-elsewhere")
-	s.alarms.Must("builders-not-set") // Prysm 7.1.6 lacks the route, and must work all the same.
-	p := s.startWith("a", podOptions{group: "east", flags: []string{"--enable-beacon-rest-api", "--enable-builder"}})
+	p := s.startWith("a", podOptions{group: "east", flags: []string{"--enable-builder"}})
 	s.settle(p)
 	s.from = s.Now() + 2
 	begin := s.EpochOf(s.from)
@@ -48,7 +50,10 @@ func TestEveryPoolField(t *testing.T) {
 	}
 	s.noneMissed("every field")
 	s.assertDuties(t, begin, s.EpochOf(s.Now()))
-	s.awaitItem(t, "builders-not-set", "default/"+p.name, 4)
+	builders := p.get(p.keymanager + "/eth/v1/validator/" + keys[0] + "/builder_config")
+	for _, builder := range *spec.Builders {
+		assert.Contains(t, builders, builder.URL)
+	}
 	assert.True(t, p.isReady())
 	s.logStatus(t)
 }

@@ -20,14 +20,14 @@ const (
 	filesPool  = "files"
 )
 
-// TestGloasForkIsCrossed crosses the fork with two pools. The shared one loses its blocks there,
-// because Prysm 7.1.6 cannot sign them remotely. The other has keystores, and proposes.
+// TestGloasForkIsCrossed crosses the fork with two pools. The shared one signs its blocks and
+// payloads remotely. The other has keystores, and loses a payload and fees.
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
 func TestGloasForkIsCrossed(t *testing.T) {
 	relays := make([]*beaconRelay, 3)
 	w := newDevnetTest(t, behindRelays(t, relays, "--confirm-attestations", "2"), func(o *Options) {
-		o.Gloas = gloasEpoch
+		o.Gloas, o.Heze = gloasEpoch, 0
 	})
 	g := &forkTransition{
 		sharedPool: &sharedPool{devnetTest: w, T: t},
@@ -43,9 +43,9 @@ func TestGloasForkIsCrossed(t *testing.T) {
 		"all nodes check versions when the fork begins")
 	// The new keys get no client, and Prysm serves the former sync committee in the first epoch of
 	// a period.
-	w.alarms.May("duties-missed")
+	w.alarms.May(dutyAlarms...)
 	together(t, map[string]func(*testing.T){
-		"remote signer": g.loseBlocks,
+		"remote signer": g.proposeRemotely,
 		"keystores":     g.loseFees,
 		"deposits":      g.queueDeposits,
 	})
@@ -124,31 +124,30 @@ func (g *forkTransition) restartNodes() {
 	assert.Equal(g, before.Since, after.Since)
 }
 
-func (g *forkTransition) loseBlocks(t *testing.T) {
+// proposeRemotely requires that the chain has the shared pool's blocks and payloads, and that the
+// cluster reports none as lost.
+func (g *forkTransition) proposeRemotely(t *testing.T) {
 	t.Helper()
-	g.alarms.Must("block-missed", "proposals-failing", "client-outdated")
-	g.awaitItem(t, "client-outdated", "default/pod-a", 10)
-	g.awaitItem(t, "proposals-failing", poolName, 8)
-	d := g.overview(t).ChainDuties
 	ours := (&pod{devnetTest: g.devnetTest, keys: g.keys}).indexes(t)
-	due := make(map[uint64]wire.MissReason)
-	for epoch := uint64(gloasEpoch); epoch <= uint64(d.Epoch); epoch++ {
-		proposers, err := g.Proposers(t.Context(), epoch)
+	for range 2 {
+		g.awaitProposer(t, func(index uint64) bool { return slices.Contains(ours, index) })
+	}
+	var duties []Duty
+	for epoch, last := uint64(gloasEpoch), g.EpochOf(g.Now()); epoch <= last; epoch++ {
+		ofEpoch, err := g.Duties(t.Context(), epoch)
 		require.NoError(t, err)
-		for slot, index := range proposers {
-			if slices.Contains(ours, index) {
-				due[slot] = wire.MissReasonNotAsked
-			}
-		}
+		duties = append(duties, ofEpoch...)
 	}
-	reported := make(map[uint64]wire.MissReason)
-	for _, p := range d.MissedProposals {
-		if p.Pool == poolName && uint64(p.Slot) >= g.FirstSlot(gloasEpoch) {
-			reported[uint64(p.Slot)] = p.Why
-		}
+	proposed := tally(duties, func(d Duty) bool {
+		return (d.Kind == Block || d.Kind == Payload) && slices.Contains(ours, d.Validator)
+	})
+	g.logf(t, "the shared pool since the fork: %v", proposed)
+	assert.Empty(t, proposed.missed)
+	assert.GreaterOrEqual(t, proposed.done[Payload], 2)
+	d := g.overview(t).ChainDuties
+	for _, p := range slices.Concat(d.MissedProposals, d.LostPayloads) {
+		assert.False(t, p.Pool == poolName && uint64(p.Slot) >= g.FirstSlot(gloasEpoch), "reported as lost: %+v", p)
 	}
-	g.logf(t, "missed since the fork: %v", reported)
-	assert.Equal(t, due, reported)
 }
 
 // loseFees lets one block pay the pool, one lose its payload, and one pay the pool's former

@@ -128,5 +128,9 @@ func tally(duties []Duty, counts func(Duty) bool) score {
 
 func (s score) String() string {
 	of := func(k Kind) string { return fmt.Sprintf("%d/%d %s", s.done[k], s.due[k], k) }
-	return of(Attestation) + ", " + of(Block) + ", " + of(SyncMessage)
+	text := of(Attestation) + ", " + of(Block) + ", " + of(SyncMessage)
+	if s.due[Payload] > 0 {
+		text += ", " + of(Payload)
+	}
+	return text
 }

@@ -35,6 +35,10 @@ type Options struct {
 	Slot   time.Duration
 	// Gloas is the epoch of that fork, or 0 if the chain stays at Fulu.
 	Gloas uint64
+	// Heze is the epoch of that fork, or 0 if it never comes.
+	Heze uint64
+	// Geth is the path of the user's geth. If it is empty, Start builds the project's version.
+	Geth string
 	// BeaconFlags returns the flags that connect the nodes to the beacon node at this URL. If it is
 	// nil, they connect directly.
 	BeaconFlags func(beaconAPI string) []string
@@ -65,12 +69,9 @@ func ReadOptions(getenv func(string) string, root string) (Options, error) {
 	if o.Preset != "" && slotsPerEpoch[o.Preset] == 0 {
 		return o, fmt.Errorf("PRESET=%s: expected %s or %s", o.Preset, minimal, mainnet)
 	}
-	if gloas := getenv("DEVNET_GLOAS"); gloas != "" {
-		o.Gloas, err = strconv.ParseUint(gloas, 10, 16)
-		if err != nil || o.Gloas <= ForkEpoch {
-			return o, fmt.Errorf("GLOAS=%s: expected an epoch from %d to 65535, because Fulu begins in epoch %d",
-				gloas, ForkEpoch+1, ForkEpoch)
-		}
+	o.Geth = absolute(getenv("DEVNET_GETH"))
+	if err := o.readForks(getenv("DEVNET_GLOAS"), getenv("DEVNET_HEZE")); err != nil {
+		return o, err
 	}
 	o.Prysm, err = findPrysm(absolute(getenv("DEVNET_CLIENTS")))
 	if err != nil {
@@ -80,6 +81,33 @@ func ReadOptions(getenv func(string) string, root string) (Options, error) {
 		o.Preset, err = compiledPreset(o.Prysm)
 	}
 	return o, err
+}
+
+func (o *Options) readForks(gloas, heze string) (err error) {
+	o.Gloas, err = readFork("GLOAS", gloas, "Fulu", ForkEpoch)
+	switch {
+	case err != nil || heze == "":
+		return err
+	case gloas == "":
+		return fmt.Errorf("HEZE=%s: set GLOAS to an earlier epoch too", heze)
+	case o.Geth == "":
+		return fmt.Errorf("HEZE=%s: set GETH too, because the project's geth has an earlier draft of that fork", heze)
+	}
+	o.Heze, err = readFork("HEZE", heze, "Gloas", o.Gloas)
+	return err
+}
+
+// readFork returns 0 for an empty value.
+func readFork(variable, value, previous string, previousEpoch uint64) (uint64, error) {
+	if value == "" {
+		return 0, nil
+	}
+	epoch, err := strconv.ParseUint(value, 10, 16)
+	if err != nil || epoch <= previousEpoch {
+		return 0, fmt.Errorf("%s=%s: expected an epoch from %d to 65535, because %s begins in epoch %d",
+			variable, value, previousEpoch+1, previous, previousEpoch)
+	}
+	return epoch, nil
 }
 
 // findPrysm looks in the folder, or in PATH if folder is "". It never mixes programs from both,

@@ -93,6 +93,19 @@ func (s *sharedPool) noneMissed(name string) {
 	s.from = end
 }
 
+// awaitProposals waits until the pool's keys have had this number of further slots to propose in.
+func (s *sharedPool) awaitProposals(count int) {
+	ours := s.validators()
+	for range count {
+		s.awaitProposer(s.T, func(index uint64) bool { return slices.Contains(ours, index) })
+	}
+	s.awaitSlot(s.T, s.Now()+1)
+}
+
+func (s *sharedPool) validators() []uint64 {
+	return (&pod{devnetTest: s.devnetTest, keys: s.keys}).indexes(s.T)
+}
+
 func (s *sharedPool) awaitReady(pods ...*poolPod) {
 	for _, p := range pods {
 		s.await(s.T, "the readiness of "+p.name, 4, p.isReady)
@@ -159,12 +172,13 @@ func (s *sharedPool) startWith(name string, o podOptions) *poolPod {
 	if o.malformed {
 		signer = startMalformingRelay(s.T, signer)
 	}
+	flags, err := s.poolClientFlags(p.name, signer, ports[2])
+	require.NoError(s, err)
 	// With its own graffiti each client builds other blocks, as it would with its own beacon node.
-	flags := append(s.ValidatorFlags(), "--graffiti", p.name)
+	flags = append(flags, "--graffiti", p.name)
 	if o.beacon != nil {
 		flags = append(flags, o.beacon.validatorFlags()...)
 	}
-	// The chart's key file is left out, because Prysm 7.1.6 can hang with one.
 	flags = append(flags, o.flags...)
 	token := s.Path(p.name + "-token")
 	s.keysteward(s.T, "tokens", "create", p.name, "--pod", p.name, "--pool", poolName,
@@ -180,10 +194,7 @@ func (s *sharedPool) startWith(name string, o podOptions) *poolPod {
 		proxy = append(proxy, "--group", o.group)
 	}
 	require.NoError(s, s.Launch(s.Context(), p.name+"-proxy", p.program, proxy...))
-	require.NoError(s, s.Launch(s.Context(), p.name, s.Validator(), append(flags, "--datadir", s.Path(p.name, "data"),
-		"--wallet-dir", s.Path(p.name, "wallet"), "--validators-external-signer-url", signer,
-		"--rpc", "--http-host", loopback, "--http-port", strconv.Itoa(ports[2]),
-		"--keymanager-token-file", p.tokenFile())...))
+	require.NoError(s, s.Launch(s.Context(), p.name, s.Validator(), flags...))
 	return p
 }
 
@@ -200,7 +211,7 @@ func (p *poolPod) status() wire.PoolPod {
 	return wire.PoolPod{}
 }
 
-func (p *poolPod) tokenFile() string { return p.Path(p.name, "keymanager", "token") }
+func (p *poolPod) tokenFile() string { return p.keymanagerToken(p.name) }
 
 // get returns the body of an answer, or nothing.
 func (p *poolPod) get(url string) string {

@@ -57,7 +57,8 @@ var (
 const slowBlockTime = 250 * time.Millisecond
 
 var publishingPath = regexp.MustCompile(
-	`^/eth/v\d/(beacon/(blocks|blinded_blocks|pool/)|validator/(aggregate|contribution)_and_proofs)`)
+	`^/eth/v\d/(beacon/(blocks|blinded_blocks|execution_payload_envelopes|pool/)|` +
+		`validator/(aggregate|contribution)_and_proofs)`)
 
 // beaconRelay stands for a beacon node of one pod, or of the cluster. The devnet has only one real
 // node, which does not survive a restart.
@@ -147,12 +148,10 @@ func (b *beaconRelay) set(state beaconState) {
 	}
 }
 
-// validatorFlags override those of the devnet. The relay does not speak gRPC, so Prysm must use the
-// standard API.
+// validatorFlags override those of the devnet.
 func (b *beaconRelay) validatorFlags() []string {
 	return []string{
-		"--enable-beacon-rest-api", "--beacon-rest-api-provider=" + b.server.URL,
-		"--beacon-rpc-provider=" + b.server.Listener.Addr().String(),
+		"--beacon-rest-api-provider=" + b.server.URL, "--beacon-rpc-provider=" + b.server.Listener.Addr().String(),
 	}
 }
 

@@ -4,11 +4,8 @@ package devnet
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"math/big"
 	"net"
 	"os"
 	"path/filepath"
@@ -27,9 +24,7 @@ import (
 	"github.com/keysteward/keysteward/api/apitest"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
-	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/cluster/await"
-	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/sleep"
 	"github.com/keysteward/keysteward/node/test/programs"
 )
@@ -199,20 +194,8 @@ func (w *devnetTest) exportOutside(t *testing.T) string {
 	t.Helper()
 	// Blocks need no excuse here: those of the quarantine and of the client's start raise no item.
 	w.alarms.May("keys-unconfirmed")
-	// This is the order of the group of BLS12-381.
-	order, _ := new(big.Int).SetString("73eda753299d7d483339d80809a1d80553bda402fffe5bfeffffffff00000001", 16)
-	keys := make([]keystore.Key, OutsideKeys)
-	for i := range keys { // as Prysm derives interop keys
-		hash := sha256.Sum256(append(binary.LittleEndian.AppendUint64(nil, uint64(ControlKeys+i)), make([]byte, 24)...))
-		slices.Reverse(hash[:])
-		number := new(big.Int).SetBytes(hash[:])
-		var err error
-		keys[i].Secret, err = validator.SecretKeyFromBytes(number.Mod(number, order).FillBytes(hash[:]))
-		require.NoError(t, err)
-	}
 	dir := w.Path("exported")
-	_, err := keystore.Write(t.Context(), dir, keystore.Prysm, keys, keystore.Options{})
-	require.NoError(t, err)
+	require.NoError(t, writeInteropWallet(t.Context(), dir, ControlKeys, OutsideKeys))
 	require.NoError(t, w.Stop(t.Context(), Outside))
 	require.NoError(t, Run(t.Context(), w.Validator(), "slashing-protection-history", "export", "--accept-terms-of-use",
 		"--datadir", w.Path(Outside), "--slashing-protection-export-dir", dir))

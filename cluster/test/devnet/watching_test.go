@@ -119,5 +119,6 @@ func countsOf(duties []Duty, validators []uint64) wire.DutyCounts {
 		Attested: int64(s.done[Attestation]), MissedAttestations: int64(s.due[Attestation] - s.done[Attestation]),
 		Proposed: int64(s.done[Block]), MissedProposals: int64(s.due[Block] - s.done[Block]),
 		SyncMessages: int64(s.done[SyncMessage]), MissedSyncMessages: int64(s.due[SyncMessage] - s.done[SyncMessage]),
+		LostPayloads: int64(s.due[Payload] - s.done[Payload]),
 	}
 }
