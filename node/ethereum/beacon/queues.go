@@ -120,7 +120,7 @@ func (r queueRules) consolidationChurn(totalGwei beaconapi.Number, fork string) 
 	case (fork == "electra" || fork == "fulu") && r.Quotient > 0 && r.LeastChurn > 0 && r.MostExitChurn > 0:
 		all := roundDownToETH(max(r.LeastChurn, totalGwei/r.Quotient))
 		return all - min(all, r.MostExitChurn), true
-	case fork == "gloas" && r.GloasQuotient > 0:
+	case (fork == "gloas" || fork == "heze") && r.GloasQuotient > 0:
 		return roundDownToETH(totalGwei / r.GloasQuotient), true
 	}
 	return 0, false

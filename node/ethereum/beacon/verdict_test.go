@@ -179,7 +179,7 @@ func TestStakeChangeIsBlockedByQueuesOrLowStake(t *testing.T) {
 func TestConsolidationChurnOfMainnet(t *testing.T) {
 	t.Parallel()
 	mainnet := queueRules{LeastChurn: 128e9, MostExitChurn: 256e9, Quotient: 65536, GloasQuotient: 65536}
-	for fork, want := range map[string]beaconapi.Number{"fulu": 278e9, "gloas": 534e9} {
+	for fork, want := range map[string]beaconapi.Number{"fulu": 278e9, "gloas": 534e9, "heze": 534e9} {
 		churn, known := mainnet.consolidationChurn(35e15, fork)
 		require.True(t, known)
 		require.Equal(t, want, churn)

@@ -90,7 +90,7 @@ func (p progressive) read(r *reader) ([32]byte, *Error) {
 	}
 	if r.ignored > ignored {
 		// Later forks extend such containers.
-		r.doubt = "the message has fields that Gloas does not define"
+		r.doubt = "the message has fields that this version does not know"
 	}
 	tree := ssz.NewProgressiveTree()
 	for _, root := range roots[:len(p)] {
@@ -137,19 +137,19 @@ func (c choice) read(r *reader) ([32]byte, *Error) {
 	return c(members).read(r)
 }
 
-// unknownForkSchema is the schema of the latest known fork, for a message that names a later fork.
-type unknownForkSchema struct {
+// doubtful is a schema that may not be the message's, for example because the message names an
+// unknown fork. Such a message is signed only if the request states the same signing root.
+type doubtful struct {
 	schema schema
-	fork   string
+	why    string
 }
 
-func (g unknownForkSchema) read(r *reader) ([32]byte, *Error) {
-	doubt := "this version does not know the fork " + quote([]byte(g.fork))
-	root, err := g.schema.read(r)
+func (d doubtful) read(r *reader) ([32]byte, *Error) {
+	root, err := d.schema.read(r)
 	if err != nil {
-		err.Detail += ", and " + doubt
+		err.Detail += ", and " + d.why
 	}
-	r.doubt = doubt
+	r.doubt = d.why
 	return root, err
 }
 

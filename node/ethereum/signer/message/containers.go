@@ -86,8 +86,8 @@ func eitherShape(payload map[string][]byte, object schema) schema {
 	if bytes.HasPrefix(payload["data"], []byte("{")) {
 		object = container{{"data", object}}
 	}
-	if fork := version(payload); fork != "" && fork != "GLOAS" && !beforeGloas[fork] {
-		return unknownForkSchema{object, fork}
+	if fork := version(payload); fork != "" && fork != gloas && fork != heze && !beforeGloas[fork] {
+		return doubtful{object, "this version does not know the fork " + quote([]byte(fork))}
 	}
 	return object
 }
@@ -95,6 +95,12 @@ func eitherShape(payload map[string][]byte, object schema) schema {
 func versioned(object schema) schema {
 	return choice(func(payload map[string][]byte) schema { return eitherShape(payload, object) })
 }
+
+// These are the latest known forks, as a request's version names them.
+const (
+	gloas = "GLOAS"
+	heze  = "HEZE"
+)
 
 var beforeGloas = map[string]bool{
 	"PHASE0": true, "ALTAIR": true, "BELLATRIX": true, "CAPELLA": true, "DENEB": true, "ELECTRA": true, "FULU": true,

@@ -16,9 +16,9 @@ func TestMessageOfAnUnknownForkNeedsItsSigningRoot(t *testing.T) {
 		if err != nil || known.Block != nil || !bytes.Contains(body, []byte(`"GLOAS"`)) {
 			continue
 		}
-		later := func(body []byte) []byte { return bytes.ReplaceAll(body, []byte(`"GLOAS"`), []byte(`"HEZE"`)) }
+		later := func(body []byte) []byte { return bytes.ReplaceAll(body, []byte(`"GLOAS"`), []byte(`"IZAR"`)) }
 		_, err = Parse(later(body), recordedFork)
-		require.ErrorContains(t, err, `does not know the fork "HEZE"`)
+		require.ErrorContains(t, err, `does not know the fork "IZAR"`)
 		refused[known.Type] = true
 
 		confirmed, err := Parse(later(r.body(t, func(request map[string]any) {
@@ -29,7 +29,7 @@ func TestMessageOfAnUnknownForkNeedsItsSigningRoot(t *testing.T) {
 		if known.Type == TypeExecutionPayloadEnvelope {
 			_, err = Parse(bytes.Replace(body, []byte(`"gas_used"`), []byte(`"new_field":"1","gas_used"`), 1),
 				recordedFork)
-			require.ErrorContains(t, err, "fields that Gloas does not define")
+			require.ErrorContains(t, err, "fields that this version does not know")
 		}
 	}
 	require.True(t, refused[TypeExecutionPayloadEnvelope] && refused[TypeAggregateAndProofV2], refused)

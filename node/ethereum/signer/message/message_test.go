@@ -66,8 +66,8 @@ func TestPublishedSigningRoots(t *testing.T) {
 	}
 }
 
-// recorded is a line of testdata/vectors.jsonl. testdata/generate made them with another
-// implementation of SSZ.
+// recorded is a line of testdata/vectors.jsonl or testdata/heze.jsonl. testdata/generate made them
+// with two other implementations of SSZ.
 type recorded struct {
 	Name    string
 	Slot    uint64 `json:",string"`
@@ -80,13 +80,15 @@ var recordedFork = Network{GenesisForkVersion: [4]byte{0x10, 0, 9, 0x10}, SlotsP
 
 func readRecorded(t testing.TB) []recorded {
 	t.Helper()
-	file, err := os.ReadFile("testdata/vectors.jsonl")
-	require.NoError(t, err)
 	var all []recorded
-	for line := range bytes.Lines(file) {
-		var one recorded
-		require.NoError(t, json.Unmarshal(line, &one))
-		all = append(all, one)
+	for _, name := range []string{"heze", "vectors"} {
+		file, err := os.ReadFile("testdata/" + name + ".jsonl")
+		require.NoError(t, err)
+		for line := range bytes.Lines(file) {
+			var one recorded
+			require.NoError(t, json.Unmarshal(line, &one))
+			all = append(all, one)
+		}
 	}
 	return all
 }
@@ -119,7 +121,7 @@ func (r recorded) check(t *testing.T, message *Message, err error) {
 	if fork, has := r.Request["fork_info"].(map[string]any); has {
 		require.Equal(t, fork["genesis_validators_root"], "0x"+hex.EncodeToString(message.GenesisValidatorsRoot[:]))
 	}
-	require.Equal(t, message.Type != TypeValidatorRegistration, message.HasFork)
+	require.Equal(t, r.Request["fork_info"] != nil, message.HasFork)
 }
 
 func TestRecordedSigningRoots(t *testing.T) {
@@ -135,7 +137,7 @@ func TestRecordedSigningRoots(t *testing.T) {
 			recorded.check(t, message, err)
 		})
 	}
-	require.Len(t, types, len(specs)-2, "each type has a recorded request, or is in clients_test.go")
+	require.Len(t, types, len(specs)-1, "each type has a recorded request, or is in clients_test.go")
 }
 
 func TestCheckpointsOfAttestation(t *testing.T) {

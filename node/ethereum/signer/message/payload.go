@@ -1,5 +1,7 @@
 package message
 
+import "slices"
+
 // This file describes what proposers and the payload timeliness committee sign since Gloas. A
 // payload holds every transaction of a block, so its lists are progressive, which means that they
 // have no length limit.
@@ -21,12 +23,38 @@ var proposerPreferences = container{
 
 var builderRequestAuth = container{{"data", byteList(4096)}, {"slot", uint64s{}}}
 
-var payloadEnvelope = progressive{
-	{"payload", executionPayload},
-	{"execution_requests", executionRequests},
-	{"builder_index", uint64s{}},
-	{"beacon_block_root", roots},
-	{"parent_beacon_block_root", roots},
+func payloadEnvelope(requests schema) schema {
+	return progressive{
+		{"payload", executionPayload},
+		{"execution_requests", requests},
+		{"builder_index", uint64s{}},
+		{"beacon_block_root", roots},
+		{"parent_beacon_block_root", roots},
+	}
+}
+
+var anyEnvelope = choice(func(payload map[string][]byte) schema {
+	return eitherShape(payload, payloadEnvelope(executionRequests(version(payload))))
+})
+
+// gloasEnvelope is tried if the signing root does not match anyEnvelope's. A client that has one
+// type for both forks can send the lists of Heze before they count.
+var gloasEnvelope = versioned(payloadEnvelope(gloasRequests))
+
+// executionRequests selects the schema by the lists that the object has. If the request names the
+// other fork, only a signing root can tell which of the two is right.
+func executionRequests(namedFork string) schema {
+	return choice(func(lists map[string][]byte) schema {
+		layout, layoutFork := gloasRequests, gloas
+		if lists[validatorRegistrations] != nil || lists[builderRegistrations] != nil {
+			layout, layoutFork = hezeRequests, heze
+		}
+		if namedFork == "" || namedFork == layoutFork {
+			return layout
+		}
+		return doubtful{layout, "execution_requests has the lists of " + layoutFork + ", but the version is " +
+			quote([]byte(namedFork))}
+	})
 }
 
 var executionPayload = progressive{
@@ -56,7 +84,7 @@ var executionPayload = progressive{
 	{"slot_number", saveAs{uint64s{}, slot}},
 }
 
-var executionRequests = progressive{
+var gloasRequests = progressive{
 	{"deposits", list{element: container{
 		{"pubkey", publicKeys},
 		{"withdrawal_credentials", roots},
@@ -85,3 +113,23 @@ var executionRequests = progressive{
 		{"pubkey", publicKeys},
 	}}},
 }
+
+// Heze adds these lists, which register post-quantum keys (EIP-8483).
+const (
+	validatorRegistrations = "validator_pq_registrations"
+	builderRegistrations   = "builder_pq_registrations"
+)
+
+var hezeRequests = slices.Concat(gloasRequests, progressive{
+	{validatorRegistrations, list{element: container{
+		{"source_address", addresses},
+		{"validator_pubkey", publicKeys},
+		{"pq_data", vector(80)},
+		{"sweep_threshold", uint16s{}},
+	}}},
+	{builderRegistrations, list{element: container{
+		{"source_address", addresses},
+		{"builder_pubkey", publicKeys},
+		{"pq_data", vector(40)},
+	}}},
+})

@@ -62,9 +62,10 @@ func (s *spec) read(body []byte, name Type, payload schema, network Network) (*M
 	// fork has kept the known layout. Without that proof, the signature could be worthless.
 	if hasRoot := missing&0b1100 != 0b1100; r.doubt != "" && !hasRoot {
 		return nil, &Error{
-			Kind:   Malformed,
-			Field:  s.payload,
-			Detail: r.doubt + ", and the request has no signingRoot to verify the message's layout: upgrade Keysteward",
+			Kind:  Malformed,
+			Field: s.payload,
+			Detail: r.doubt + ", and the request has no signingRoot to verify the message's layout: " +
+				"upgrade Keysteward and the validator client",
 		}
 	}
 	return message, nil

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/hex"
+	"math"
 	"math/big"
 	"math/bits"
 	"slices"
@@ -44,6 +45,17 @@ func (r *reader) uint64() (uint64, *Error) {
 		return 0, malformed("%s exceeds a uint64", quote(digits))
 	}
 	return n, nil
+}
+
+// uint16s is the schema of a uint16, whose root is that of a uint64 with the same value.
+type uint16s struct{}
+
+func (uint16s) read(r *reader) ([32]byte, *Error) {
+	n, err := r.uint64()
+	if err == nil && n > math.MaxUint16 {
+		err = malformed("%d exceeds a uint16", n)
+	}
+	return ssz.Uint64(n), err
 }
 
 // digits reads a decimal number, which may be in quotes.

@@ -92,9 +92,10 @@ var specs = map[Type]*spec{
 		schema:  versioned(proposerPreferences),
 	},
 	TypeExecutionPayloadEnvelope: {
-		payload: "execution_payload_envelope",
-		domain:  [4]byte{11},
-		schema:  versioned(payloadEnvelope),
+		payload:     "execution_payload_envelope",
+		domain:      [4]byte{11},
+		schema:      anyEnvelope,
+		alternative: gloasEnvelope,
 	},
 	TypeBuilderRequestAuth: {
 		payload: "builder_request_auth",
