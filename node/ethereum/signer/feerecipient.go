@@ -2,14 +2,27 @@ package signer
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
+	"time"
 
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/audit"
+	"github.com/keysteward/keysteward/fsm/auditaction"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-func (c Chain) refuseFeeRecipient(view *fsm.View, pubkey validator.PublicKey, m *message.Message) *fsm.Refusal {
+// refuseFeeRecipient refuses a message that names another fee recipient than the key's pool.
+//
+// A payload may also name an address that the key had in the last [watcher.SettlingEpochs]. Its
+// proposer has announced that address for the slot, and cannot take the announcement back. The
+// signed block commits to the payload, so a refusal would give the fees to nobody.
+func (c Chain) refuseFeeRecipient(
+	view *fsm.View, pubkey validator.PublicKey, m *message.Message, now time.Time,
+) *fsm.Refusal {
 	if m.FeeRecipient == nil {
 		return nil
 	}
@@ -21,11 +34,58 @@ func (c Chain) refuseFeeRecipient(view *fsm.View, pubkey validator.PublicKey, m 
 	if bytes.Equal(want, m.FeeRecipient[:]) {
 		return nil
 	}
+	settling := time.Duration(watcher.SettlingEpochs*c.SlotsPerEpoch*c.SecondsPerSlot) * time.Second
+	isPayload := m.Type == message.TypeExecutionPayloadEnvelope
+	if isPayload && hadRecipientSince(view, pubkey, *m.FeeRecipient, now.Add(-settling)) {
+		return nil
+	}
 	return &fsm.Refusal{
 		Code: WrongRecipient,
 		Detail: fmt.Sprintf("key %s belongs to pool %s, whose fee recipient is %s, not %s",
 			pubkey, pool.GetName(), validator.FormatAddress([20]byte(want)), validator.FormatAddress(*m.FeeRecipient)),
 	}
+}
+
+// hadRecipientSince reports whether a key's pool has named the address at some time since then. It
+// undoes the changes of pools and the key's moves, newest first, as the audit records show them. So
+// every member gives the same answer, also after a restart.
+func hadRecipientSince(view *fsm.View, pubkey validator.PublicKey, address [20]byte, since time.Time) bool {
+	wanted := audit.Address(address[:])
+	pool := view.PoolOf(view.Key(pubkey[:]))
+	earlier := make(map[string]string) // the fee recipients of the pools whose changes are undone
+	for seq := view.AuditHead().Seq; ; seq-- {
+		a := view.AuditBy(seq)
+		if a == nil || a.GetWallMs() < since.UnixMilli() {
+			return false
+		}
+		if a.GetOutcome() != audit.OutcomeDone {
+			continue
+		}
+		switch auditaction.Named(a.GetAction()) {
+		case auditaction.PoolPut:
+			put, _ := audit.ParsePool(a.GetDetail())
+			earlier[a.GetObject()] = cmp.Or(put.FormerFeeRecipient, audit.Address(put.FeeRecipient))
+		case auditaction.KeyMove:
+			pool = cmp.Or(poolLeftIn(view, a, pubkey), pool)
+		default:
+			continue
+		}
+		if cmp.Or(earlier[pool], audit.Address(view.Pool(pool).GetSettings().GetFeeRecipient())) == wanted {
+			return true
+		}
+	}
+}
+
+// poolLeftIn returns the pool from which a record moves the key, or "" if it moves only other keys.
+func poolLeftIn(view *fsm.View, moves *fsmpb.Audit, pubkey validator.PublicKey) string {
+	name := pubkey.String()
+	for one := range view.Unfold(moves) {
+		if one.GetObject() == name {
+			move, _ := audit.ParseMove(one.GetDetail())
+			return move.From
+		}
+	}
+	return ""
 }
 
 // refuseBurningFees refuses to tell builders that they should pay the zero address. It refuses no

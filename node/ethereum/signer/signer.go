@@ -242,7 +242,7 @@ func (s *Signer) sign(
 	if err := s.decideAndRecord(access, decide); err != nil {
 		return validator.Signature{}, s.explain(p, pubkey, err)
 	}
-	checkRecipient := func(view *fsm.View) *fsm.Refusal { return s.chain.refuseFeeRecipient(view, pubkey, m) }
+	checkRecipient := func(view *fsm.View) *fsm.Refusal { return s.chain.refuseFeeRecipient(view, pubkey, m, now) }
 	if err := s.refuseIfCurrent(ctx, checkRecipient); err != nil {
 		return validator.Signature{}, err
 	}

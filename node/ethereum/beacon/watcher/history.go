@@ -183,6 +183,21 @@ func (h *auditHistory) recipientAt(view *fsm.View, k *fsmpb.Key, t time.Time) (o
 	return nil, len(list) == 0 || h.completeFrom.IsZero()
 }
 
+// changesDuring returns the times in a period at which a key's fee recipient may have changed.
+func (h *auditHistory) changesDuring(view *fsm.View, k *fsmpb.Key, s Span) (times []time.Time) {
+	pools := []string{view.PoolOf(k)}
+	for _, m := range h.moves[string(k.GetPubkey())] {
+		pools = append(pools, m.fromPool)
+		times = append(times, m.at)
+	}
+	for _, pool := range pools {
+		for _, r := range h.recipients[pool] {
+			times = append(times, r.since)
+		}
+	}
+	return slices.DeleteFunc(times, func(t time.Time) bool { return t.Before(s.From) || t.After(s.To) })
+}
+
 // RecipientChanges tracks changes of the pools' fee recipients. The zero value is ready to use. It
 // is not safe for concurrent use.
 type RecipientChanges struct{ past auditHistory }

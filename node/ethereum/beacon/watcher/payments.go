@@ -22,8 +22,8 @@ const (
 
 // owedFees says who must get the fees of a block.
 type owedFees struct {
-	// accepted has the pool's fee recipient in the block's slot, followed by the pool's fee
-	// recipients shortly before and at the end of that slot. It is empty if any address is
+	// accepted has the pool's fee recipient in the block's slot, followed by all that the key
+	// had from [SettlingEpochs] before that slot to its end. It is empty if any address is
 	// acceptable.
 	accepted []beaconapi.Address
 	// uncertain is true if the pool may have had yet another address.
@@ -34,7 +34,8 @@ func (c *dutyContext) owedFeesOf(k *fsmpb.Key, slot uint64) (fees owedFees) {
 	at := c.clock.TimeOf(slot)
 	// A block is built during its slot, so an address that was set within the slot is acceptable
 	// too.
-	for _, t := range []time.Time{at, at.Add(-c.settlingTime()), at.Add(-c.clock.Epoch()), at.Add(c.clock.Slot)} {
+	settling := Span{at.Add(-c.settlingTime()), at.Add(c.clock.Slot)}
+	for _, t := range slices.Concat([]time.Time{at, settling.From}, c.past.changesDuring(c.view, k, settling)) {
 		owed, known := c.past.recipientAt(c.view, k, t)
 		if owed != nil {
 			fees.accepted = append(fees.accepted, *owed)

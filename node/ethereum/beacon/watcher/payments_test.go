@@ -67,3 +67,28 @@ func TestBurnedFeesAreWrongInEveryPoolOfMainnet(t *testing.T) {
 		}
 	}
 }
+
+// The signer signs a payload for each of these addresses, so none may raise an alarm.
+func TestEveryRecipientOfTheLastTwoEpochsIsAccepted(t *testing.T) {
+	t.Parallel()
+	for recipient, mispaid := range map[byte]int64{1: 1, 2: 0, 3: 0, 4: 0, 5: 1} {
+		w := newWatched(t, 1)
+		w.watcher.nodes.Config.Transactions = func(context.Context, [32]byte) ([]beaconapi.Transaction, error) {
+			return []beaconapi.Transaction{}, nil
+		}
+		w.movePool(&fsmpb.PoolSettings{FeeRecipient: (&beaconapi.Address{1})[:]}, 0)
+		w.confirm(false)
+		w.feeRecipient = beaconapi.Address{recipient}
+		w.proposers = map[uint64]uint64{54: 0}
+		for i, slot := range []uint64{45, 47, 48, 56} {
+			for w.slot < slot {
+				w.nextSlot()
+			}
+			w.movePool(&fsmpb.PoolSettings{FeeRecipient: (&beaconapi.Address{byte(2 + i)})[:]})
+		}
+		w.until(15)
+		total, _ := w.total()
+		require.EqualValues(t, 1, total.Proposed)
+		require.Equal(t, mispaid, total.PaidElsewhere, "address %d", recipient)
+	}
+}
