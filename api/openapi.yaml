@@ -6810,6 +6810,7 @@ components:
         expected: {type: integer, description: Keys that are known to have had to attest.}
         blocks: {type: integer, description: Blocks that were signed or reached the chain.}
         lostBlocks: {type: integer, description: Blocks that the chain lacks.}
+        lostPayloads: {type: integer, description: "Those of `blocks` that earned no fees, because the chain lacks their payload."}
         forgotten: {type: boolean, description: "The state is `unknown` because the answering node has started or restarted since."}
     ValidatorCounts:
       type: object
@@ -7025,7 +7026,7 @@ components:
       type: object
       additionalProperties: false
       required: [signed, missed, hours]
-      description: "Requests to the remote signer for blocks and attestations within 24 hours, summed over the members. Duties that no validator client requested are unknown. Absent for limited callers and without a remote signer."
+      description: "Requests to the remote signer for blocks, payloads and attestations within 24 hours, summed over the members. Duties that no validator client requested are unknown. Absent for limited callers and without a remote signer."
       properties:
         signed: {type: integer, format: int64}
         missed: {type: integer, format: int64, description: "Requests without a signature."}

@@ -122,7 +122,7 @@ func gridRowOf(r wire.EpochRow, times []string) gridRow {
 func cellClass(c wire.EpochCell) string {
 	class := "is-" + string(c.State) + fillClass(c)
 	switch {
-	case c.LostBlocks > 0:
+	case c.HasLostProposal():
 		return class + " lost"
 	case c.Blocks > 0:
 		return class + " block"
@@ -157,6 +157,9 @@ func cellText(c wire.EpochCell) string {
 	}
 	if c.LostBlocks > 0 {
 		text += ", " + countWithNoun(c.LostBlocks, "lost block", "lost blocks")
+	}
+	if c.LostPayloads > 0 {
+		text += ", " + countWithNoun(c.LostPayloads, "lost payload", "lost payloads")
 	}
 	return text
 }

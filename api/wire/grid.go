@@ -64,3 +64,6 @@ func (g EpochGrid) Condensed() (shown EpochGrid, blank []ObjectHealth) {
 	shown.Start = g.Start.Add(time.Duration(int64(skipped)*g.EpochSeconds) * time.Second)
 	return shown, blank
 }
+
+// HasLostProposal reports whether the chain lacks a block of the epoch, or a block's payload.
+func (c EpochCell) HasLostProposal() bool { return c.LostBlocks+c.LostPayloads > 0 }

@@ -2845,7 +2845,7 @@ type DryRunResult struct {
 	Refusals []string `json:"refusals"`
 }
 
-// Duties Requests to the remote signer for blocks and attestations within 24 hours, summed over the members. Duties that no validator client requested are unknown. Absent for limited callers and without a remote signer.
+// Duties Requests to the remote signer for blocks, payloads and attestations within 24 hours, summed over the members. Duties that no validator client requested are unknown. Absent for limited callers and without a remote signer.
 type Duties struct {
 	// Hours 24 hours, oldest first.
 	Hours []DutyHour `json:"hours"`
@@ -2929,6 +2929,9 @@ type EpochCell struct {
 
 	// LostBlocks Blocks that the chain lacks.
 	LostBlocks int `json:"lostBlocks,omitempty,omitzero"`
+
+	// LostPayloads Those of `blocks` that earned no fees, because the chain lacks their payload.
+	LostPayloads int `json:"lostPayloads,omitempty,omitzero"`
 
 	// Source Whether the numbers count what the cluster has signed, or what has reached the chain.
 	Source EpochSource `json:"source,omitempty,omitzero"`
@@ -4074,7 +4077,7 @@ type Overview struct {
 	Confirmations []Confirmation `json:"confirmations,omitempty,omitzero"`
 	Deposits      DepositFigures `json:"deposits"`
 
-	// Duties Requests to the remote signer for blocks and attestations within 24 hours, summed over the members. Duties that no validator client requested are unknown. Absent for limited callers and without a remote signer.
+	// Duties Requests to the remote signer for blocks, payloads and attestations within 24 hours, summed over the members. Duties that no validator client requested are unknown. Absent for limited callers and without a remote signer.
 	Duties Duties `json:"duties,omitempty,omitzero"`
 
 	// FailingPods The first 20 failing pods of shared pools that have no item of their own. They raise no alert.

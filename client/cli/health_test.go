@@ -26,7 +26,7 @@ func podHealth(name string, state wire.HealthState) wire.ObjectHealth {
 }
 
 // cellsOf has a cell for each character, in the command line's ASCII. "b" is a block in an epoch
-// with missed attestations.
+// with missed attestations, and "p" a block without its payload.
 func cellsOf(marks string) (cells []wire.EpochCell) {
 	for _, mark := range marks {
 		cells = append(cells, map[rune]wire.EpochCell{
@@ -38,6 +38,7 @@ func cellsOf(marks string) (cells []wire.EpochCell) {
 			'?': {State: "of-a-later-release"},
 			'B': {State: wire.EpochStateDone, Attested: 199, Expected: 200, Blocks: 1},
 			'!': {State: wire.EpochStateDone, Blocks: 1, LostBlocks: 1},
+			'p': {State: wire.EpochStateDone, Attested: 200, Expected: 200, Blocks: 1, LostPayloads: 1},
 			'b': {State: wire.EpochStatePartly, Attested: 150, Expected: 200, Blocks: 1},
 		}[mark])
 	}
@@ -63,7 +64,7 @@ func sampleGrid() wire.EpochGrid {
 			{Name: "n3", Since: start.Add(50*384*time.Second + time.Second)},
 		},
 		Rows: []wire.EpochRow{
-			row(podHealth("val-0", wire.HealthStateFailing), wire.EpochSourceChain, "!##b+______>"),
+			row(podHealth("val-0", wire.HealthStateFailing), wire.EpochSourceChain, "!p#b+______>"),
 			row(podHealth("val-1", wire.HealthStatePaused), wire.EpochSourceSigned, "????####======"),
 			row(pool, wire.EpochSourceChain, "B########B###>"),
 		},

@@ -108,9 +108,10 @@ func (c *components) ownReport(version string) facts.Report {
 	if r.Signer {
 		r.Coverage = c.signer.Shares().Coverage()
 		r.Blocks = c.signer.Shares().SignedBlocks()
-		r.Proposals = c.signer.Proposals()
+		chain := c.overview.Reports.Chain()
+		r.Proposals = c.signer.Proposals(chain)
 		r.Clients = c.signer.Clients()
-		r.Outdated = c.signer.OutdatedPods(c.overview.Reports.Chain().AttestationsPerPayloadVote())
+		r.Outdated = c.signer.OutdatedPods(chain.AttestationsPerPayloadVote())
 		c.reportDuties(&r)
 	}
 	return r

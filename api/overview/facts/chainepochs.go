@@ -15,7 +15,7 @@ type ChainEpochs map[int64]map[epochs.Holder]ChainResult
 
 // ChainResult is what the chain has recorded for a group of keys in one epoch.
 type ChainResult struct {
-	Attested, Missed, Blocks, LostBlocks int32
+	Attested, Missed, Blocks, LostBlocks, LostPayloads int32
 	// Unlisted counts a pool's attestations by the pods for which the summary had no room. It is 0
 	// if one of these pods missed an attestation.
 	Unlisted int32
@@ -82,6 +82,7 @@ func resultOfGroup(g watcher.Group) ChainResult {
 	}
 	return ChainResult{
 		Attested: int32(g.Attested), Missed: int32(g.MissedAttestations),
-		Blocks: int32(g.Proposed), LostBlocks: int32(g.MissedProposals), FailingFor: int32(failingFor),
+		Blocks: int32(g.Proposed), LostBlocks: int32(g.MissedProposals), LostPayloads: int32(g.LostPayloads),
+		FailingFor: int32(failingFor),
 	}
 }

@@ -31,7 +31,7 @@ const (
 	maxDetail = 400
 )
 
-// DutyHour counts the requests for blocks and attestations of one hour.
+// DutyHour counts the requests for blocks, payloads and attestations of one hour.
 type DutyHour struct {
 	Start          time.Time
 	Signed, Missed int64
@@ -78,8 +78,12 @@ type dutyStats struct {
 	byPod           *prometheus.CounterVec
 }
 
-func isDuty(t message.Type) bool {
+func isSlashable(t message.Type) bool {
 	return t == message.TypeAttestation || t == message.TypeBlock || t == message.TypeBlockV2
+}
+
+func isDuty(t message.Type) bool {
+	return isSlashable(t) || t == message.TypeExecutionPayloadEnvelope
 }
 
 func (d *dutyStats) hour(now time.Time) *DutyHour {
@@ -130,7 +134,7 @@ func (d *dutyStats) recordFailure(now time.Time, f Failure) (sum Refusals, log b
 	r.Key = f.Key
 	r.Detail = detail[:min(len(detail), maxDetail)]
 	r.Last = now
-	r.Duty = r.Duty || isDuty(f.Type)
+	r.Duty = r.Duty || isSlashable(f.Type)
 	r.Count++
 	if errors.Is(f.Err, confirm.ErrUnopposed) || errors.Is(f.Err, confirm.ErrUndecided) {
 		r.Unverified++

@@ -7,15 +7,19 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 )
 
-// maxProposalRequests is how many requests a [ProposalLog] keeps.
-const maxProposalRequests = 48
+// maxProposalRequests is how many requests a [ProposalLog] keeps. It is enough for a cluster that
+// proposes in every slot: for the three epochs until the chain is read, and for the 128 failed
+// proposals that a [watcher.Summary] can list.
+const maxProposalRequests = 256
 
-// ProposalLog has a node's latest signing requests that can explain a failed proposal: all requests
-// for execution payloads, and the refused requests for blocks. The signing history has the signed
-// blocks. Members of different versions exchange the log.
+// ProposalLog has a node's signing requests that can explain a failed proposal: the requests for
+// execution payloads, and the refused requests for blocks. The signing history has the signed
+// blocks. A request stays until the chain is read for its slot, and after that for as long as its
+// proposal is listed as failed. Members of different versions exchange the log.
 type ProposalLog struct {
 	// Since is the time since which the log is complete.
 	Since    time.Time         `json:"since"`
@@ -34,8 +38,10 @@ type ProposalRequest struct {
 
 // proposalRecorder keeps this node's [ProposalLog].
 type proposalRecorder struct {
-	mu  sync.Mutex
+	mu sync.Mutex
 	log ProposalLog
+	// failed has the slots of the failed proposals in the latest summary of the chain.
+	failed map[uint64]bool
 }
 
 // recordFailure records a failure if it belongs to a proposal. A request without a readable slot
@@ -54,19 +60,40 @@ func (p *proposalRecorder) recordFailure(now time.Time, presentSlot uint64, f Fa
 	}
 }
 
+// add records a request, unless it repeats one. A full log drops its oldest request, but those of
+// failed proposals last.
 func (p *proposalRecorder) add(r ProposalRequest) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	isRepeated := slices.ContainsFunc(p.log.Requests, func(earlier ProposalRequest) bool {
+		earlier.At = r.At
+		return earlier == r
+	})
+	if isRepeated {
+		return
+	}
 	if len(p.log.Requests) == maxProposalRequests {
-		p.log.Since = p.log.Requests[0].At
-		p.log.Requests = slices.Delete(p.log.Requests, 0, 1)
+		i := max(0, slices.IndexFunc(p.log.Requests, func(r ProposalRequest) bool { return !p.failed[r.Slot] }))
+		if at := p.log.Requests[i].At; at.After(p.log.Since) {
+			p.log.Since = at
+		}
+		p.log.Requests = slices.Delete(p.log.Requests, i, i+1)
 	}
 	p.log.Requests = append(p.log.Requests, r)
 }
 
-// Proposals returns the latest requests that can explain a failed proposal.
-func (s *Signer) Proposals() ProposalLog {
-	s.proposals.mu.Lock()
-	defer s.proposals.mu.Unlock()
-	return ProposalLog{s.proposals.log.Since, slices.Clone(s.proposals.log.Requests)}
+// Proposals returns the requests that can explain a failed proposal. It first drops those that the
+// latest summary of the chain has made superfluous. The summary can be nil.
+func (s *Signer) Proposals(chain *watcher.Summary) ProposalLog {
+	p := &s.proposals
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if chain != nil && chain.Epoch > 0 {
+		firstUnread := (chain.Epoch + 1) * uint64(s.chain.SlotsPerEpoch) //nolint:gosec // positive
+		p.failed = chain.FailedSlots()
+		p.log.Requests = slices.DeleteFunc(p.log.Requests, func(r ProposalRequest) bool {
+			return r.Slot < firstUnread && !p.failed[r.Slot]
+		})
+	}
+	return ProposalLog{p.log.Since, slices.Clone(p.log.Requests)}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 )
 
@@ -22,10 +23,54 @@ func TestProposalLogSaysSinceWhenItIsComplete(t *testing.T) {
 		Reason: "malformed",
 	})
 	want := ProposalRequest{At: now, Slot: 7, Key: "0xab", Payload: true, Refusal: "malformed"}
-	require.Equal(t, ProposalLog{Requests: []ProposalRequest{want}}, s.Proposals())
-	for range maxProposalRequests {
-		s.proposals.recordFailure(now.Add(time.Hour), 9, Failure{Type: message.TypeBlockV2, Reason: "paused"})
+	require.Equal(t, ProposalLog{Requests: []ProposalRequest{want}}, s.Proposals(nil))
+	for slot := range uint64(maxProposalRequests) {
+		s.proposals.recordFailure(now.Add(time.Hour), 9+slot, Failure{Type: message.TypeBlockV2, Reason: "paused"})
 	}
-	require.Len(t, s.Proposals().Requests, maxProposalRequests)
-	require.Equal(t, now, s.Proposals().Since)
+	require.Len(t, s.Proposals(nil).Requests, maxProposalRequests)
+	require.Equal(t, now, s.Proposals(nil).Since)
+}
+
+// The cluster proposes in every slot of a day, and loses two payloads at its start.
+func TestRequestsOfAFailedProposalOutlastAllOthers(t *testing.T) {
+	t.Parallel()
+	const perEpoch = 32
+	s := Signer{chain: Chain{SlotsPerEpoch: perEpoch}}
+	start := time.Now()
+	refused := ProposalRequest{At: start, Slot: 32, Payload: true, Refusal: "malformed"}
+	late := ProposalRequest{At: start, Slot: 33, Payload: true}
+	for range 2 * maxProposalRequests {
+		s.proposals.add(refused)
+	}
+	s.proposals.add(late)
+	var chain watcher.Summary
+	for slot := uint64(34); slot < 225*perEpoch; slot++ {
+		s.proposals.add(ProposalRequest{At: start.Add(time.Hour), Slot: slot, Payload: true})
+		if slot >= 3*perEpoch {
+			chain = watcher.Summary{Epoch: slot/perEpoch - 2, WithoutPayload: []watcher.Proposal{{Slot: 32}, {Slot: 33}}}
+		}
+		log := s.Proposals(&chain)
+		require.Equal(t, []ProposalRequest{refused, late}, log.Requests[:2])
+		require.LessOrEqual(t, len(log.Requests), 2+2*perEpoch)
+		require.Zero(t, log.Since, "the log still shows for which payloads nobody has asked")
+	}
+
+	for slot := range uint64(2 * maxProposalRequests) {
+		s.proposals.add(ProposalRequest{At: start.Add(time.Hour), Slot: 1<<40 + slot, Refusal: "paused"})
+	}
+	require.Equal(t, []ProposalRequest{refused, late}, s.Proposals(&chain).Requests[:2], "a flood of refusals")
+	require.Len(t, s.Proposals(&chain).Requests, maxProposalRequests)
+	require.NotContains(t, s.Proposals(&watcher.Summary{Epoch: chain.Epoch}).Requests, refused, "no longer listed")
+}
+
+func TestRequestsForPayloadsCountAsDuties(t *testing.T) {
+	t.Parallel()
+	var d dutyStats
+	d.byPod = newMetrics().byPod
+	now := time.Now()
+	d.recordSigned(now, message.TypeExecutionPayloadEnvelope)
+	d.recordFailure(now, Failure{Type: message.TypeExecutionPayloadEnvelope, Reason: "malformed", Err: ErrRefused})
+	d.recordFailure(now, Failure{Type: message.TypeProposerPreferences, Reason: "malformed", Err: ErrRefused})
+	hours, _ := d.recent(now)
+	require.Equal(t, []DutyHour{{Start: now.UTC().Truncate(time.Hour), Signed: 1, Missed: 1}}, hours)
 }

@@ -164,7 +164,7 @@ func override(r facts.ChainResult, cell *wire.EpochCell) {
 	}
 	*cell = wire.EpochCell{
 		State: state, Source: wire.EpochSourceChain, Attested: attested, Expected: expected,
-		Blocks: int(r.Blocks), LostBlocks: int(r.LostBlocks),
+		Blocks: int(r.Blocks), LostBlocks: int(r.LostBlocks), LostPayloads: int(r.LostPayloads),
 	}
 }
 
@@ -176,7 +176,7 @@ func resultOfKey(d watcher.RecentDuties, epoch int64) facts.ChainResult {
 	in := func(set uint64) int32 { return int32(set >> ago & 1) }
 	return facts.ChainResult{
 		Attested: in(d.Attested), Missed: in(d.Missed),
-		Blocks: in(d.Proposed), LostBlocks: in(d.MissedBlocks),
+		Blocks: in(d.Proposed), LostBlocks: in(d.MissedBlocks), LostPayloads: in(d.LostPayloads),
 	}
 }
 

@@ -58,7 +58,8 @@ func TestCellsOfAKey(t *testing.T) {
 
 func TestResultsOfAKeyCover64Epochs(t *testing.T) {
 	t.Parallel()
-	d := watcher.RecentDuties{Epoch: 70, Attested: 1, Missed: 1 << 63, MissedBlocks: 1}
+	d := watcher.RecentDuties{Epoch: 70, Attested: 1, Missed: 1 << 63, MissedBlocks: 1, LostPayloads: 2}
+	require.Equal(t, facts.ChainResult{LostPayloads: 1}, resultOfKey(d, 69))
 	require.Equal(t, facts.ChainResult{Attested: 1, LostBlocks: 1}, resultOfKey(d, 70))
 	require.Equal(t, facts.ChainResult{Missed: 1}, resultOfKey(d, 7))
 	require.Zero(t, resultOfKey(d, 6))

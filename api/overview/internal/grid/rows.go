@@ -92,7 +92,7 @@ func worstRowFirst(a, b wire.EpochRow) int {
 // lastLoss returns the index of the last cell with a missed duty, or -1.
 func lastLoss(cells []wire.EpochCell) int {
 	for i, c := range slices.Backward(cells) {
-		if LacksVotes(c) || c.LostBlocks > 0 {
+		if LacksVotes(c) || c.HasLostProposal() {
 			return i
 		}
 	}
@@ -106,11 +106,12 @@ func hasResult(c wire.EpochCell) bool {
 // describeRow fills in the row's source and its sentence.
 func describeRow(r *wire.EpochRow, first int64) {
 	byState := make(map[wire.EpochState]int)
-	var blocks, lost int
+	var blocks, lost, lostPayloads int
 	for _, c := range r.Cells {
 		byState[c.State]++
 		blocks += c.Blocks
 		lost += c.LostBlocks
+		lostPayloads += c.LostPayloads
 		if r.Source != wire.EpochSourceChain {
 			r.Source = cmp.Or(c.Source, r.Source)
 		}
@@ -133,6 +134,9 @@ func describeRow(r *wire.EpochRow, first int64) {
 	}
 	if blocks+lost > 0 {
 		r.Summary += fmt.Sprintf(" Blocks: %d proposed, %d lost.", blocks, lost)
+	}
+	if lostPayloads > 0 {
+		r.Summary += fmt.Sprintf(" Payloads: %d lost.", lostPayloads)
 	}
 	if i := lastLoss(r.Cells); i >= 0 {
 		r.Summary += fmt.Sprintf(" A duty was last missed in epoch %d.", first+int64(i))

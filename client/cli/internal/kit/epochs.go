@@ -29,7 +29,7 @@ var (
 	markRunning   = mark{"□", ">", StyleNone, "running"}
 	markUnknown   = mark{"?", "?", StyleFaint, "not known"}
 	markBlock     = mark{"◆", "B", StyleGood, "done, with a block"}
-	markLostBlock = mark{"◇", "!", StyleBad, "lost block"}
+	markLostBlock = mark{"◇", "!", StyleBad, "lost block or payload"}
 
 	allMarks = []mark{markDone, markPartly, markMissed, markPaused, markRunning, markUnknown, markBlock, markLostBlock}
 
@@ -51,7 +51,7 @@ var partlyFilled = []rune("▁▂▃▄▅▆▇")
 func markOf(cell wire.EpochCell) mark {
 	state := cmp.Or(marksOfStates[cell.State], markUnknown)
 	switch {
-	case cell.LostBlocks > 0 && state != markMissed && state != markPaused:
+	case cell.HasLostProposal() && state != markMissed && state != markPaused:
 		return markLostBlock
 	case cell.Blocks > 0 && state == markDone:
 		return markBlock

@@ -8,6 +8,7 @@ type RecentDuties struct {
 	Missed       uint64 `json:"missed"`
 	Proposed     uint64 `json:"proposed"`
 	MissedBlocks uint64 `json:"missedBlocks"`
+	LostPayloads uint64 `json:"lostPayloads,omitempty"`
 }
 
 // withEpoch returns the results after duties of an epoch were added.
@@ -25,6 +26,7 @@ func (r RecentDuties) withEpoch(epoch uint64, c Counts) RecentDuties {
 	return RecentDuties{
 		Epoch: epoch, Attested: add(r.Attested, c.Attested), Missed: add(r.Missed, c.MissedAttestations),
 		Proposed: add(r.Proposed, c.Proposed), MissedBlocks: add(r.MissedBlocks, c.MissedProposals),
+		LostPayloads: add(r.LostPayloads, c.LostPayloads),
 	}
 }
 

@@ -236,6 +236,15 @@ func (s *Summary) AttestationsPerPayloadVote() uint64 {
 	return (uint64(s.Validators) + s.Outlook.PayloadVotes - 1) / s.Outlook.PayloadVotes
 }
 
+// FailedSlots returns the slots of the listed proposals that lack their block or its payload.
+func (s *Summary) FailedSlots() map[uint64]bool {
+	slots := make(map[uint64]bool)
+	for _, p := range slices.Concat(s.Missed, s.WithoutPayload) {
+		slots[p.Slot] = true
+	}
+	return slots
+}
+
 func (s *Summary) addOutage(outage Span) {
 	s.Outages = lastOf(slices.Concat(s.Outages, []Span{outage}), maxOutages)
 }
