@@ -37,3 +37,24 @@ func TestDeletedEntriesLeaveTheDisk(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, perRound, found.Entries)
 }
+
+// A member deletes its whole log when it has installed a snapshot.
+func TestEmptiedLogLeavesTheDisk(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	s := open(t, dir)
+	require.NoError(t, s.SetUint64([]byte(KeyCurrentTerm), 2))
+	require.NoError(t, s.StoreLogs(entries(1, 500, 1)))
+
+	require.NoError(t, s.DeleteRange(1, 1000))
+
+	require.NotNil(t, s.purge, "the entries stay in the files")
+	<-s.purge.done
+	require.NoError(t, s.DeleteRange(0, 400), "Raft compacts by the last index that it remembers")
+	<-s.purge.done
+	require.NoError(t, s.StoreLogs(entries(1001, 1010, 2)))
+	require.NoError(t, s.Close())
+	found, err := Verify(dir, Expected{SnapshotIndex: 1000}, quiet)
+	require.NoError(t, err)
+	require.Equal(t, 10, found.Entries)
+}

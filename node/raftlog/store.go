@@ -322,7 +322,7 @@ func (s *Store) DeleteRange(from, to uint64) error {
 		if err := s.db.DeleteRange(entryKey(from), entryKey(to+1), pebble.Sync); err != nil {
 			return err
 		}
-		if from <= s.first.Load() && to < s.last.Load() {
+		if from <= s.first.Load() {
 			s.startPurge(to)
 		}
 		return s.readBounds()
