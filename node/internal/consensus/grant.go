@@ -179,10 +179,13 @@ func (d *failureDetector) lastEntry() position { return d.raft.lastEntry().orNew
 // newer.
 func (r *Raft) lastEntry() position {
 	stats := r.Stats()
-	read := func(of string) (p position) {
-		p.term, _ = strconv.ParseUint(stats[of+"_term"], 10, 64)
-		p.index, _ = strconv.ParseUint(stats[of+"_index"], 10, 64)
-		return p
-	}
-	return read("last_log").orNewer(read("last_snapshot"))
+	return positionIn(stats, "last_log").orNewer(positionIn(stats, "last_snapshot"))
+}
+
+func (r *Raft) lastSnapshot() position { return positionIn(r.Stats(), "last_snapshot") }
+
+func positionIn(stats map[string]string, of string) (p position) {
+	p.term, _ = strconv.ParseUint(stats[of+"_term"], 10, 64)
+	p.index, _ = strconv.ParseUint(stats[of+"_index"], 10, 64)
+	return p
 }

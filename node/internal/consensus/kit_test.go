@@ -22,7 +22,10 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-const patience = rafttest.Patience
+const (
+	patience    = rafttest.Patience
+	uncommitted = "never committed"
+)
 
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
@@ -154,6 +157,12 @@ func newCluster(t *testing.T, size int, options ...func(*member)) *testCluster {
 	}
 	require.NoError(t, c.members[0].BootstrapCluster(first).Error())
 	return c
+}
+
+// withoutTimeouts leaves elections to the test, for a minute.
+func withoutTimeouts(m *member) {
+	m.cfg.HeartbeatTimeout, m.cfg.ElectionTimeout, m.cfg.LeaseTimeout = time.Minute, time.Minute, time.Minute/2
+	m.sendsNoProbes = true
 }
 
 // stableLeader returns a cluster of three in which no timeout passes. Its first member leads until

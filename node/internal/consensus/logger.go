@@ -53,10 +53,17 @@ func (s *sink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 		to = slog.LevelDebug - 4
 	}
 	expected := aboutConnections(args) && (s.leaving() || slices.Contains(replicationFailures, msg))
-	if expected || slices.Contains(needlessWarnings, msg) {
+	if expected || slices.ContainsFunc(args, isDeposed) || slices.Contains(needlessWarnings, msg) {
 		to = min(to, slog.LevelDebug)
 	}
 	s.to.Log(context.Background(), to, msg, args...) //nolint:sloglint // messages of the library
+}
+
+// isDeposed reports whether an argument of a log message is errDeposed, which any change of the
+// leader can cause.
+func isDeposed(arg any) bool {
+	err, _ := arg.(error)
+	return errors.Is(err, errDeposed)
 }
 
 // aboutConnections reports whether the arguments of a log message contain a connection error. Such

@@ -40,6 +40,7 @@ func TestRaftLoggerWhileLeaving(t *testing.T) {
 		"a member is gone":   {true, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}, "DEBUG"},
 		"it is slow":         {false, io.EOF, "ERROR"},
 		"the disk":           {true, errors.New("disk full"), "ERROR"},
+		"it was deposed":     {false, errDeposed, "DEBUG"},
 		"no error":           {true, nil, "ERROR"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -66,8 +66,8 @@ func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.responses }
 func (p *pipeline) AppendEntries(
 	q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse,
 ) (raft.AppendFuture, error) {
-	if p.trans.isSilenced(q.Term) {
-		return nil, errGaveWay
+	if err := p.trans.checkSender(q.Term); err != nil {
+		return nil, err
 	}
 	if p.isNeedless(q) {
 		return nil, nil // The library takes futures only from Consumer.

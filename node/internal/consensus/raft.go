@@ -129,6 +129,8 @@ func New(cfg Config) (_ *Raft, err error) {
 	r.trans = newTransport(cfg, r.waits, r.detector.intercept)
 	r.trans.stalledRecently = r.processor.stalledRecently
 	r.trans.isOvertaken = r.detector.isOvertaken
+	r.trans.newestTerm = r.newestTerm
+	r.trans.takeIn = r.takeIn
 	r.trans.awaitDisk = r.entries.await
 	r.trans.absences.replicates = r.replicates
 	config := r.raftConfig()

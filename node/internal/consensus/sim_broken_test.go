@@ -25,4 +25,12 @@ func TestElectionScriptsFailWithoutTheirRules(t *testing.T) {
 			t.Log(found)
 		})
 	}
+	for name, g := range logGuards {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			only := "-test.run=^" + g.test + "$"
+			tests.RequireIntactPasses(t, only)
+			require.Contains(t, tests.Run(t, name, only), g.failure, "the test does not fail without its guard")
+		})
+	}
 }

@@ -1,10 +1,16 @@
 package consensus
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
@@ -25,6 +31,42 @@ const (
 
 func checkPhase(p *phase) error {
 	return errors.Join(p.checkWaits(), p.checkReplacements(), p.checkTerms())
+}
+
+// checkApplied checks that no process has applied a command where another has applied a different
+// one.
+func checkApplied(commands map[string][][]byte) error {
+	var longest string
+	for _, name := range slices.Sorted(maps.Keys(commands)) {
+		for i := range min(len(commands[name]), len(commands[longest])) {
+			if own, other := commands[name][i], commands[longest][i]; !bytes.Equal(own, other) {
+				return fmt.Errorf("command %d is %.20q for %s, but %.20q for %s",
+					i+1, bytes.TrimLeft(own, "\x00"), name, bytes.TrimLeft(other, "\x00"), longest)
+			}
+		}
+		if len(commands[name]) > len(commands[longest]) {
+			longest = name
+		}
+	}
+	return nil
+}
+
+func TestJudgeFindsWhatOnlyACrashedProcessHasApplied(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		s := newSimulation(t, 3)
+		defer s.beginPhase(crash(everyone))
+		<-time.After(time.Second)
+		s.beginPhase(crash(everyone))
+		crashed := s.members[0].machines[0]
+		s.beginPhase(repair)
+		<-time.After(calmLength)
+		require.NoError(t, checkApplied(s.applied()))
+
+		crashed.Apply(&raft.Log{Data: []byte("never committed")})
+
+		require.ErrorContains(t, checkApplied(s.applied()), `"never committed" for process 1 of n0`)
+	})
 }
 
 // checkWaits checks that a majority gets decisions if a majority can write and reach each other.

@@ -43,15 +43,16 @@ type simMember struct {
 	server  raft.Server
 	disk    *simDisk
 	process atomic.Pointer[simProcess]
+	// machines has the state machine of each process that has run here.
+	machines []*raft.MockFSM
 }
 
 // simProcess does with a [Raft] what package node and the signer do.
 type simProcess struct {
 	*Raft
 
-	member  *simMember
-	link    *link.Link
-	applied *raft.MockFSM
+	member *simMember
+	link   *link.Link
 	// session is the start of the leadership session, or nil.
 	session atomic.Pointer[time.Time]
 	// proposals carries the channels on which the outcomes are expected.
@@ -107,14 +108,15 @@ func (m *simMember) start() {
 	p := &simProcess{
 		member:    m,
 		link:      rafttest.Link(t, address, "", nil),
-		applied:   &raft.MockFSM{},
 		proposals: make(chan chan<- bool),
 	}
 	p.link.Dialer = m.sim.fabric.Dialer(address)
+	applied := &raft.MockFSM{}
+	m.machines = append(m.machines, applied)
 	var err error
 	p.Raft, err = New(Config{
 		ID: string(m.server.ID), Link: p.link, Host: m, Logger: m.log(), RaftLogger: hclog.NewNullLogger(),
-		Machine: p.applied, Log: m.disk, Stable: m.disk, Snapshots: raft.NewInmemSnapshotStore(),
+		Machine: applied, Log: m.disk, Stable: m.disk, Snapshots: raft.NewInmemSnapshotStore(),
 		HeartbeatTimeout: simTimeout, ElectionTimeout: simTimeout, LeaseTimeout: simTimeout,
 	})
 	require.NoError(t, err)

@@ -355,6 +355,9 @@ func brokenBuilds() brokenbuild.Set {
 	for name, s := range scripts {
 		set[name] = []brokenbuild.Edit{brokenbuild.Replace(s.without.file, s.without.from, s.without.to)}
 	}
+	for name, g := range logGuards {
+		set[name] = []brokenbuild.Edit{brokenbuild.Replace(g.without.file, g.without.from, g.without.to)}
+	}
 	return set
 }
 

@@ -1,10 +1,10 @@
 package consensus
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"log/slog"
-	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -83,7 +83,7 @@ type sample struct {
 	leader int
 }
 
-// play runs a history, and fails the test if checkPhase rejects one of its phases.
+// play runs a history, and fails the test if the judge rejects one of its phases.
 func play(t *testing.T, h history) {
 	t.Helper()
 	rafttest.Run(t, func(t *testing.T) {
@@ -97,14 +97,13 @@ func play(t *testing.T, h history) {
 			}
 			p.ended = time.Now()
 			t.Logf("longest wait %v of %v, %d new terms", p.longestWait(), p.allowedWait(), p.newTerms())
-			err := checkPhase(p)
+			err := errors.Join(checkApplied(s.applied()), checkPhase(p))
 			if err == nil && i == len(h.steps)-1 && h.want != nil {
 				err = h.want(p)
 			}
 			if err != nil {
 				t.Fatalf("the judge objects: %v\n%s", err, s.trace)
 			}
-			s.requireSameCommands()
 		}
 		if *traces {
 			t.Log(s.trace)
@@ -204,19 +203,13 @@ func (s *simulation) recordDecision(member int) {
 	p.decisions[member] = append(p.decisions[member], time.Now())
 }
 
-func (s *simulation) requireSameCommands() {
-	var longest [][]byte
+// applied returns the commands that each process has applied, including those that have crashed.
+func (s *simulation) applied() map[string][][]byte {
+	commands := map[string][][]byte{}
 	for _, m := range s.members {
-		p := m.process.Load()
-		if p == nil {
-			continue
-		}
-		applied := p.applied.Logs()
-		common := min(len(applied), len(longest))
-		require.True(s.t, slices.EqualFunc(applied[:common], longest[:common], slices.Equal),
-			"the members have applied different commands")
-		if len(applied) > common {
-			longest = applied
+		for i, machine := range m.machines {
+			commands[fmt.Sprintf("process %d of %s", i+1, m.server.ID)] = machine.Logs()
 		}
 	}
+	return commands
 }

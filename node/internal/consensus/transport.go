@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -28,6 +29,8 @@ const (
 //   - It adds a candidate's ID to the candidate's address, because the library remembers a vote by
 //     the address alone. Otherwise a member that took over the address of another could get a
 //     second vote in the same term.
+//   - It sends nothing for a leader that has seen a later term: see [transport.checkSender].
+//   - It checks entries and snapshots against what this node already has: see intake.go.
 //   - It records the first commit index that a leader sends.
 //   - It records whether entries still arrive: see [inflow].
 //   - It shows each request to the [failureDetector], which may answer it in Raft's place.
@@ -48,6 +51,11 @@ type transport struct {
 	inflow    *inflow
 	// intercept reports whether it has answered a request. It does not block.
 	intercept func(raft.RPC) bool
+	// turn is held while a request that can change the log is with takeIn, which answers it.
+	turn   chan struct{}
+	takeIn func(request any, data io.Reader) (any, error)
+	// newestTerm returns the last term that this node has begun to store.
+	newestTerm func() uint64
 	// isOvertaken reports whether the answer to a pre-vote must not count.
 	isOvertaken func(q *raft.RequestPreVoteRequest, sent time.Time) bool
 	// silenced is the last term in which this node gave up leadership because its disk hung, or 0.
@@ -94,6 +102,8 @@ func newTransport(cfg Config, waits *diskWaits, intercept func(raft.RPC) bool) *
 		pipelines:        make(map[*pipeline]bool),
 		awaitDisk:        func(uint64) error { return nil },
 		intercept:        intercept,
+		turn:             make(chan struct{}, 1),
+		newestTerm:       func() uint64 { return 0 },
 		isOvertaken:      func(*raft.RequestPreVoteRequest, time.Time) bool { return false },
 		waits:            waits,
 		timeout:          timeout,
@@ -101,6 +111,7 @@ func newTransport(cfg Config, waits *diskWaits, intercept func(raft.RPC) bool) *
 	}
 	t.absences.replicates = func(raft.ServerID, uint64) bool { return false }
 	t.absences.log = cfg.Logger
+	t.takeIn = t.call
 	t.patience.Store(1)
 	t.stalledRecently = func() bool { return false }
 	return t
@@ -130,6 +141,10 @@ func (t *transport) forward() {
 		if r, ok := rpc.Command.(*raft.RequestVoteRequest); ok && len(r.Addr) > 0 {
 			r.Addr = slices.Concat(r.ID, []byte("@"), r.Addr)
 		}
+		if canChangeLog(rpc.Command) {
+			t.running.Go(func() { t.deliverInTurn(rpc) })
+			continue
+		}
 		select {
 		case t.rpcs <- rpc:
 		default:
@@ -138,37 +153,74 @@ func (t *transport) forward() {
 	}
 }
 
-// busyCheck is how often deliver checks for a blocked disk while it waits for Raft to accept a
-// request.
-const busyCheck = 20 * time.Millisecond
-
 // deliver passes a request to Raft's main loop. If the request is a heartbeat and that loop waits
 // for the disk, deliver answers in its place. Otherwise slow disks on the followers would depose
 // the leader, and no successor could do better. The answer acknowledges nothing and changes no
 // state: it only renews the leader's lease.
-//
-// Once the disk has been silent for the transport's timeout, all requests fail. Their senders have
-// given up by then, and each waiting request would keep a connection open.
 func (t *transport) deliver(rpc raft.RPC) {
+	limit := t.timeout
+	if isHeartbeat(rpc.Command) {
+		limit = 0
+	}
+	switch err := enqueue(t, t.rpcs, rpc, limit); {
+	case errors.Is(err, errDiskHangs) && t.waits.longest() < t.timeout && isHeartbeat(rpc.Command):
+		rpc.Respond(&raft.AppendEntriesResponse{
+			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax},
+		}, nil)
+	case err != nil:
+		rpc.Respond(nil, err)
+	}
+}
+
+// deliverInTurn lets takeIn answer one request at a time, so that what it finds in the log is still
+// true when Raft handles the request.
+func (t *transport) deliverInTurn(rpc raft.RPC) {
+	var response any
+	err := enqueue(t, t.turn, struct{}{}, t.timeout)
+	if err == nil {
+		response, err = t.takeIn(rpc.Command, rpc.Reader)
+		<-t.turn
+	}
+	if rpc.Reader != nil {
+		// The library would read the rest of a snapshot as the next request.
+		_, _ = io.Copy(io.Discard, rpc.Reader)
+	}
+	rpc.Respond(response, err)
+}
+
+// call passes a request to Raft's main loop, and returns the answer.
+func (t *transport) call(request any, data io.Reader) (any, error) {
+	answer := make(chan raft.RPCResponse, 1)
+	if err := enqueue(t, t.rpcs, raft.RPC{Command: request, Reader: data, RespChan: answer}, t.timeout); err != nil {
+		return nil, err
+	}
+	select {
+	case a := <-answer:
+		return a.Response, a.Error
+	case <-t.closed:
+		return nil, raft.ErrTransportShutdown
+	}
+}
+
+// busyCheck is how often enqueue checks for a blocked disk.
+const busyCheck = 20 * time.Millisecond
+
+// enqueue sends a value, unless the disk is silent for longer than the limit first. After the
+// transport's timeout the sender of a request has given up, and each waiting request would keep a
+// connection open.
+func enqueue[V any](t *transport, to chan<- V, v V, limit time.Duration) error {
 	check := time.NewTicker(busyCheck)
 	defer check.Stop()
 	for {
 		select {
-		case t.rpcs <- rpc:
-			return
-		case <-t.closed: // The Raft library answers the request.
-			return
+		case to <- v:
+			return nil
+		case <-t.closed:
+			return raft.ErrTransportShutdown
 		case <-check.C:
 		}
-		switch waited := t.waits.longest(); {
-		case waited >= t.timeout:
-			rpc.Respond(nil, errDiskHangs)
-			return
-		case waited > 0 && isHeartbeat(rpc.Command):
-			rpc.Respond(&raft.AppendEntriesResponse{
-				RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax},
-			}, nil)
-			return
+		if t.waits.longest() > limit {
+			return errDiskHangs
 		}
 	}
 }
@@ -183,6 +235,25 @@ func isHeartbeat(request any) bool {
 func (t *transport) silenceTerm(term uint64) { t.silenced.Store(term) }
 
 func (t *transport) isSilenced(term uint64) bool { return term > 0 && term == t.silenced.Load() }
+
+var errDeposed = errors.New("this node has seen a later term, and no longer leads")
+
+// checkSender returns an error if this node must send nothing more as the leader of a term.
+//
+// The library reads a request's commit index, previous entry and entries one after the other, while
+// its main loop may already follow a successor. Such a request can mix two logs, and a follower
+// that accepts it can apply an entry that was never committed. The successor's term is stored
+// before it changes anything here, so a finished request that passes this check is from one log.
+// The terms of its entries would not show that: the successor's entries can be of earlier terms.
+func (t *transport) checkSender(term uint64) error {
+	switch {
+	case t.isSilenced(term):
+		return errGaveWay
+	case t.newestTerm() > term:
+		return errDeposed
+	}
+	return nil
+}
 
 // inject passes a locally created request to Raft, and reports whether Raft has handled
 // it before the context ended.
@@ -244,9 +315,9 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddres
 func (t *transport) AppendEntries(
 	id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse,
 ) error {
-	if t.isSilenced(q.Term) {
+	if err := t.checkSender(q.Term); err != nil {
 		t.absences.await(id, q.Term)
-		return errGaveWay
+		return err
 	}
 	if isHeartbeat(q) {
 		return t.heartbeat(id, to, q, a)
@@ -297,8 +368,8 @@ func (t *transport) InstallSnapshot(
 	a *raft.InstallSnapshotResponse,
 	data io.Reader,
 ) error {
-	if t.isSilenced(q.Term) {
-		return errGaveWay
+	if err := t.checkSender(q.Term); err != nil {
+		return err
 	}
 	return t.NetworkTransport.InstallSnapshot(id, t.dialTarget(id, to), q, a, data)
 }
