@@ -18,9 +18,9 @@ import (
 // funding account that the cluster did not send itself.
 var firstDepositor = crypto.ToECDSAUnsafe(crypto.Keccak256([]byte("the first deposit of a Keysteward devnet")))
 
-// makeFirstDeposit must run before Fulu. Prysm processes no deposit until
-// deposit_requests_start_index is set, and only a deposit during Electra sets it. The deposit made
-// here has no valid signature, so it creates no validator.
+// makeFirstDeposit must run before Fulu. Only a deposit during Electra sets
+// deposit_requests_start_index, which every public network has, and which Prysm 7.1 waits for. The
+// deposit made here has no valid signature, so it creates no validator.
 func (d *Devnet) makeFirstDeposit(ctx context.Context) error {
 	secret, err := validator.SecretKeyFromBytes(append(make([]byte, 31), 1))
 	if err != nil {
