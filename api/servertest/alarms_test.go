@@ -306,6 +306,30 @@ var alarmScenarios = map[string]struct {
 		w.requireAttention("")
 		require.Contains(w, w.overviewPage(), "cannot be read: ns/a")
 	}},
+	"Gloas and Heze are both ahead": {"fork-unprepared", func(w *alarmWorld) {
+		w.configure("GLOAS_FORK_EPOCH", epochInDays(12))
+		w.configure("HEZE_FORK_EPOCH", epochInDays(13))
+		w.run(1)
+		forks := w.overview().Chain.ScheduledForks
+		gloas, heze, never := new(uint64(forks[0].Epoch)), new(uint64(forks[1].Epoch)), new(uint64(1<<63-1))
+		w.noteClient(signer.ClientNote{GloasEpoch: gloas, HezeEpoch: never})
+		w.requireForkCause("miss every duty.*: ns/a")
+		require.Equal(w, "Heze", w.First("fork-unprepared").Object)
+		w.noteClient(signer.ClientNote{GloasEpoch: never, HezeEpoch: never})
+		require.Len(w, w.requireAttention("fork-unprepared"), 2)
+		w.noteClient(signer.ClientNote{GloasEpoch: gloas}) // The proxy is older than 0.13.0.
+		w.requireAttention("")
+		require.Regexp(w, "^[^.]*cannot be read: ns/a. [^.]*the Heze fork", w.overview().Notes[0])
+		w.noteClient(signer.ClientNote{GloasEpoch: gloas, HezeEpoch: heze})
+		w.requireAttention("")
+		require.NotRegexp(w, "cannot be read: ns/a|no beacon node has a date", w.overviewPage())
+	}},
+	"Heze is near on a chain that began with Gloas": {"fork-unprepared", func(w *alarmWorld) {
+		w.configure("GLOAS_FORK_EPOCH", "0")
+		w.configure("HEZE_FORK_EPOCH", epochInDays(13))
+		w.noteClient(signer.ClientNote{NeedsBuilders: true, GloasEpoch: new(uint64(0)), HezeEpoch: new(uint64(7))})
+		w.requireForkCause("miss every duty.*: ns/a")
+	}},
 	"a gas limit overrides the schedule": {"", func(w *alarmWorld) {
 		w.configure("GLOAS_FORK_EPOCH", epochInDays(13))
 		w.changePool(func(s *fsmpb.PoolSettings) { s.GasLimit = 60e6 })

@@ -459,6 +459,7 @@ func TestAllocateNamesSettingsThatThePoolNoLongerHas(t *testing.T) {
 				require.Regexp(t,
 					`^warning: pool acme has no gasLimit, but the client's files still have 45000000: .*\n$`,
 					warnings())
+				require.Equal(t, layout == "nimbus", strings.Contains(warnings(), "set gasLimit in the pool"))
 				sh.prints(t, applyPool(t, `feeRecipient: "`+fees+`"`, ""))
 				require.Regexp(t,
 					`^warning: pool acme has no feeRecipient, but the client's files still have `+fees+`: .*\n$`,

@@ -287,6 +287,21 @@ func TestValidatorsChartTurnsBuildersOn(t *testing.T) {
 	}
 }
 
+func TestProxyLeavesBuildersToClientsThatTakeOnlyFlags(t *testing.T) {
+	t.Parallel()
+	for values, want := range map[string]bool{
+		"client=vero,extraArgs={--builder-urls=https://a}":          true,
+		"client=nimbus,extraArgs={--payload-builder-url=https://a}": true,
+		"client=teku,extraArgs={--builder-urls=https://a}":          false,
+		"client=vero": false,
+	} {
+		proxy := validatorPod(t, values).InitContainers[0]
+		require.Equal(t, "signer-proxy", proxy.Name)
+		own := corev1.EnvVar{Name: "KEYSTEWARD_OWN_BUILDERS", Value: "true"}
+		require.Equal(t, want, slices.Contains(proxy.Env, own), values)
+	}
+}
+
 func TestValidatorsChartTakesSeveralBeaconNodes(t *testing.T) {
 	t.Parallel()
 	for client, want := range validatorClients {

@@ -73,7 +73,7 @@ const (
 // ForkOfNode returns the date that a beacon node has for [Gloas] or [Heze], or the zero value.
 func ForkOfNode(n watcher.NodeSchedule, name string) watcher.Fork {
 	// A leader before 0.13.0 lists Heze as an unknown fork.
-	for _, fork := range slices.Concat([]watcher.Fork{n.Gloas}, n.Unknown) {
+	for _, fork := range slices.Concat([]watcher.Fork{n.Gloas, n.Heze}, n.Unknown) {
 		if fork.Name == name {
 			return fork
 		}

@@ -31,10 +31,9 @@ const (
 
 // These are parts of the texts of the item fork-unprepared.
 const (
-	nodeLacksFork   = "Beacon nodes that would leave the chain"
-	clientLacksFork = "does not serve builder_config"
-	noBuilders      = "Pools that register with relays"
-	otherGasLimit   = "Pools whose gasLimit overrides the network's gas limit of 200000000"
+	nodeLacksFork = "Beacon nodes that would leave the chain"
+	noBuilders    = "Pools that register with relays"
+	otherGasLimit = "Pools whose gasLimit overrides the network's gas limit of 200000000"
 )
 
 // forkTransition is a cluster on its way to Gloas.
@@ -61,14 +60,15 @@ func TestPoolCrossesGloas(t *testing.T) {
 	unprepared.GasLimit = 60_000_000
 	x.apply(t, unprepared)
 	east := x.startSharing(t, "east", "east", true)
-	t.Run("an outdated pod", func(t *testing.T) {
+	t.Run("a pod without builder_config", func(t *testing.T) {
 		x.awaitSettings(t, x.startSharing(t, "old", "west", false), `"gasLimit":60000000`)
 		x.awaitSettings(t, east, `"gasLimit":60000000`)
 		x.doDuties(t, x.chain.Slot(time.Now()), east)
-		text := x.awaitCauses(t, nodeLacksFork, clientLacksFork, noBuilders, otherGasLimit)
+		text := x.awaitCauses(t, nodeLacksFork, noBuilders, otherGasLimit)
 		t.Log(text)
 		require.Regexp(t,
-			strings.TrimPrefix(x.nodes[1].URL, "http://")+`\..*: default/old\..*: full\..*: full\. Not checked`, text)
+			strings.TrimPrefix(x.nodes[1].URL, "http://")+`\..*: full\..*: full\. Not checked`, text)
+		require.NotContains(t, text, "default/old")
 	})
 	west := x.startSharing(t, "west", "west", true)
 	x.awaitCauses(t, nodeLacksFork, noBuilders, otherGasLimit)
@@ -157,7 +157,7 @@ func (x *forkTransition) awaitCauses(t *testing.T, causes ...string) (text strin
 			}
 		}
 		require.Equal(c, len(causes) > 0, text != "", text)
-		for _, cause := range []string{nodeLacksFork, clientLacksFork, noBuilders, otherGasLimit} {
+		for _, cause := range []string{nodeLacksFork, noBuilders, otherGasLimit} {
 			require.Equal(c, slices.Contains(causes, cause), strings.Contains(text, cause), text)
 		}
 	}, patience, 100*time.Millisecond)

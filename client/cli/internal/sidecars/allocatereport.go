@@ -92,9 +92,12 @@ func (f *allocateFlags) warnOfLeftoverSettings(
 		fmt.Fprintf(w, "warning: cannot check the client's files for former settings of the pool: %v\n", err)
 	}
 	for _, kept := range list {
-		fmt.Fprintln(w, kit.OneLine(fmt.Sprintf("warning: pool %s has no %s, but the client's files still have %s: "+
-			"unless this is intended, remove %s, and restart the validator",
-			pool, kept.Field, strings.Join(kept.Values, ", "), kept.Place)))
+		advice := "unless this is intended, remove " + kept.Place + ", and restart the validator"
+		if f.layout == "nimbus" && kept.Field == "gasLimit" {
+			advice = "Nimbus ignores the network's schedule, so set gasLimit in the pool, and repeat the command"
+		}
+		fmt.Fprintln(w, kit.OneLine(fmt.Sprintf("warning: pool %s has no %s, but the client's files still have %s: %s",
+			pool, kept.Field, strings.Join(kept.Values, ", "), advice)))
 	}
 }
 

@@ -262,6 +262,8 @@ func (f *signerProxyFlags) addShareFlags(cmd *cobra.Command) {
 		"file with the token of the keymanager API; it need not exist yet")
 	flags.StringVar(&f.share.KeymanagerCAFile, "keymanager-ca-file", "",
 		"PEM or DER file with the certificate or CA of the keymanager API (default: the system's CAs)")
+	flags.BoolVar(&f.share.OwnBuilders, "own-builders", false,
+		"do not set or check the pool's builders, because the validator client has them from its own flags")
 	flags.StringVar(&f.share.SignerURL, "signer-url", "",
 		"URL at which the validator client reaches this proxy (default: from --listen)")
 	flags.StringVar(&f.health, "health", "",

@@ -128,6 +128,19 @@ func TestFormerForkVersionIsRefusedOnlyWithoutDoubt(t *testing.T) {
 	}
 }
 
+func TestEachOfTwoCloseForksSupersedesItsPredecessor(t *testing.T) {
+	t.Parallel()
+	timetest.Run(t, func(t *testing.T) {
+		heze := map[string]any{"HEZE_FORK_EPOCH": "11", "HEZE_FORK_VERSION": "0x09000000"}
+		f, _ := watchForks(t, forkNode{gloasEpoch: 10, head: 88, spec: heze})
+		require.NoError(t, sleep.For(t.Context(), 5*time.Minute))
+		require.ErrorContains(t, f.Check(t.Context(), fuluVersion, 11), "Gloas began")
+		require.ErrorContains(t, f.Check(t.Context(), gloasVersion, 11), "Heze began")
+		require.NoError(t, f.Check(t.Context(), gloasVersion, 10))
+		require.NoError(t, f.Check(t.Context(), [4]byte{9}, 11))
+	})
+}
+
 func TestForkVersionRefusalWaitsForEveryBeaconNode(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {

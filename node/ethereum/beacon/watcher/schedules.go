@@ -15,8 +15,9 @@ type NodeSchedule struct {
 	Host string `json:"host"`
 	// Read is false if the node has never served its configuration.
 	Read bool `json:"read,omitempty"`
-	// Gloas is zero if the node has no date for that fork.
+	// Gloas and Heze are zero if the node has no date for that fork.
 	Gloas Fork `json:"gloas,omitzero"`
+	Heze  Fork `json:"heze,omitzero"`
 	// GasLimit is the proposers' default gas limit at the Gloas fork, or in the current epoch if
 	// the fork has passed. It is 0 if the network schedules none.
 	GasLimit uint64 `json:"gasLimit,omitempty"`
@@ -35,6 +36,8 @@ func (w *Watcher) scheduleOf(c *beaconapi.Client, rules *beaconapi.Schedule, pre
 		case strings.EqualFold(fork.Name, beaconapi.Gloas):
 			n.Gloas = fork
 			n.GasLimit = rules.GasLimitIn(max(f.Epoch, present))
+		case strings.EqualFold(fork.Name, beaconapi.Heze):
+			n.Heze = fork
 		case !fork.IsKnown() && len(n.Unknown) < maxForks:
 			n.Unknown = append(n.Unknown, fork)
 		}

@@ -111,6 +111,12 @@ spec:
             - --keymanager-token-file={{ . }}
             {{- end }}
             - --health=:8210
+          {{- $buildersFlag := get (dict "vero" "--builder-urls" "nimbus" "--payload-builder-url") .Values.client }}
+          {{- if and $buildersFlag (contains $buildersFlag (toJson .Values.extraArgs)) }}
+          # A variable, because a proxy before 0.13.0 would refuse the flag --own-builders.
+          env:
+            - {name: KEYSTEWARD_OWN_BUILDERS, value: "true"}
+          {{- end }}
           ports:
             - {name: proxy-health, containerPort: 8210}
           readinessProbe:
