@@ -85,8 +85,9 @@ paths:
         the pod has lost (`GET /v1/lost-keys`) are subtracted; if none remain, the request is
         rejected (409 `no-keys-left`). If deposits are off and the pool has
         too few free keys, the request is rejected (409 `pool-short`) and nothing is
-        assigned or reserved. A pod can omit its name and UID; if it sends them, they must
-        be its own. Roles: admin, operator, pod.
+        assigned or reserved. While deposits wait for the Izar fork, such a request is answered
+        with 202 (`before-izar`), but not stored. A pod can omit its name and UID; if it sends
+        them, they must be its own. Roles: admin, operator, pod.
       parameters:
         - name: wait
           in: query

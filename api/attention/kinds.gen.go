@@ -58,7 +58,7 @@ var (
 	BLSDeposits = declare(Kind{
 		code: "bls-deposits", severity: "warning", area: "deposits",
 		alert: "KeystewardNeedsAttention", runbook: "by-alert",
-		when: "the servers pay with [`--bls-withdrawal`](../validators/stakes.md#bls-credentials) on a public network, or before an unknown fork",
+		when: "the servers pay with [`--bls-withdrawal`](../validators/stakes.md#bls-credentials) on a public network, or before a fork after Gloas",
 	})
 	BuildersNotSet = declare(Kind{
 		code: "builders-not-set", severity: "warning", area: "keys",

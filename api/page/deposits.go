@@ -133,7 +133,8 @@ func (v *viewRequest) depositRow(d *fsmpb.Deposit) depositRow {
 func (v *viewRequest) WaitsFor(state fsmpb.DepositState) statusLabel {
 	code := waiting.Code(v.state.DepositStatus().GetCode())
 	signed := state != fsmpb.DepositState_DEPOSIT_STATE_PLANNED
-	beforeSigning := code == waiting.InsufficientFunds || code == waiting.DailyLimit || code == waiting.DepositsOff
+	beforeSigning := code == waiting.InsufficientFunds || code == waiting.DailyLimit ||
+		code == waiting.DepositsOff || code == waiting.BeforeIzar
 	switch {
 	case state == fsmpb.DepositState_DEPOSIT_STATE_FINAL:
 		return statusLabel{}

@@ -2,6 +2,7 @@ package validators
 
 import (
 	"cmp"
+	"errors"
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/internal/problem"
@@ -58,6 +59,9 @@ func (s *Service) awaitKeys(c *httpserver.Call, body allocationBody, poll *alloc
 		if err := poll.admitAgain(); err != nil {
 			return httpserver.Answer{}, err
 		}
+		if s.holdsDeposits(view, body) && !s.cfg.Izar.Admit(view, body.izarRequest(view)) {
+			return s.waitForIzar(view, body), nil
+		}
 		if poll.isSuperseded() {
 			break
 		}
@@ -65,6 +69,9 @@ func (s *Service) awaitKeys(c *httpserver.Call, body allocationBody, poll *alloc
 			return httpserver.Answer{}, err
 		}
 		got, err := s.proposeAllocation(c, body)
+		if !s.cfg.PoolOnly && errors.Is(err, fsm.Refused(fsm.PoolShort)) {
+			return s.waitForIzar(c.Node().View(), body), nil
+		}
 		if err != nil {
 			return httpserver.Answer{}, err
 		}
@@ -102,6 +109,7 @@ func isGranted(got fsm.Allocated, body allocationBody) bool {
 }
 
 func (s *Service) proposeAllocation(c *httpserver.Call, body allocationBody) (fsm.Allocated, error) {
+	poolOnly := s.forbidsDeposits(c.Node().View(), body)
 	if body.RemoteSigner {
 		sees := func(p *fsmpb.Pod) bool { return c.Caller.Sees(p.GetNamespace(), p.GetName()) }
 		if refusal := c.Node().View().RefuseSharedUID(body.pod(), sees); refusal != nil {
@@ -110,14 +118,14 @@ func (s *Service) proposeAllocation(c *httpserver.Call, body allocationBody) (fs
 		return httpserver.ProposeFor[fsm.Allocated](c, fsmpb.NewCommand(&fsmpb.AllocateToSigner{
 			Pod:      body.pod(),
 			Keys:     uint32(body.Keys), //nolint:gosec // checked against MaxKeysPerPod
-			PoolOnly: s.cfg.PoolOnly, Pool: body.Pool, Shrink: body.Shrink,
+			PoolOnly: poolOnly, Pool: body.Pool, Shrink: body.Shrink,
 		}))
 	}
 	return httpserver.ProposeFor[fsm.Allocated](c, fsmpb.NewCommand(&fsmpb.Allocate{
 		Pod:      body.pod(),
 		Keys:     uint32(body.Keys), //nolint:gosec // checked against MaxKeysPerPod
 		Disclose: body.Recipient != nil,
-		PoolOnly: s.cfg.PoolOnly, Pool: body.Pool,
+		PoolOnly: poolOnly, Pool: body.Pool,
 
 		SlashingProtection: body.SlashingProtection,
 	}))

@@ -13,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/refusaltext"
+	"github.com/keysteward/keysteward/node/ethereum/waiting"
 	"github.com/keysteward/keysteward/node/format"
 )
 
@@ -112,6 +113,9 @@ func supersededStatus(view *fsm.View, body allocationBody, r *fsmpb.Request) wir
 func reasonCode(view *fsm.View, r *fsmpb.Request) string {
 	lacks := len(r.GetReserved()) < int(r.GetWant())
 	status := view.DepositStatus().GetCode()
+	if status == string(waiting.BeforeIzar) {
+		status = "" // A request that waits for this reason is not stored.
+	}
 	switch {
 	case r.GetBlocked():
 		return reasonOtherUID

@@ -18,6 +18,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
+	"github.com/keysteward/keysteward/node/ethereum/izar"
 	"github.com/keysteward/keysteward/node/ethereum/stake"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/ratelimit"
@@ -79,6 +80,8 @@ type Config struct {
 	// PoolOnly rejects requests for which there are not enough free keys. It is set if the cluster
 	// makes no new deposits.
 	PoolOnly bool
+	// Izar makes top-ups and the requests that need a deposit wait while it applies. It may be nil.
+	Izar *izar.Hold
 	// Witness selects what counts as proof that a pod has stopped: [WitnessNone], [WitnessOperator]
 	// or [WitnessKubernetes].
 	Witness string

@@ -26,6 +26,11 @@ func TestDepositsResume(t *testing.T) {
 			"deposits resumed; they were stopped because: something else\n",
 		},
 		"flowing": {wire.Reason{}, wire.Stop{}, "deposits were not stopped\n"},
+		"before Izar": {
+			wire.Reason{Code: "before-izar", Detail: "set a flag"},
+			wire.Stop{},
+			"deposits are waiting for another reason (before-izar), which resuming does not end: set a flag\n",
+		},
 		"waiting": {
 			wire.Reason{Code: "insufficient-funds", Detail: "1 ETH"},
 			wire.Stop{},

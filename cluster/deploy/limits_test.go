@@ -33,6 +33,16 @@ func TestServersGetALimitOfZeroOnlyFromTheOperator(t *testing.T) {
 	}
 }
 
+func TestServersPayBeforeIzarOnlyIfTheOperatorSaysSo(t *testing.T) {
+	t.Parallel()
+	const chain = "deposits.enabled=false,deposits.executionRpc={http://geth},network.name=mainnet,"
+	for values, want := range map[string]string{"replicas=3": "", "deposits.beforeIzar=true": "true"} {
+		objects, _ := rendered(t, "--set", chain+values)
+		settings := only[corev1.ConfigMap](t, objects, "ConfigMap").Data
+		require.Equal(t, want, settings["KEYSTEWARD_DEPOSITS_BEFORE_IZAR"], values)
+	}
+}
+
 // testReleasedExitLimit upgrades on mainnet from a chart whose default was 0.
 func (a *api) testReleasedExitLimit(t *testing.T) {
 	t.Helper()

@@ -216,6 +216,7 @@ func (o *options) addServices(
 		return err
 	}
 	depositConfig.CheckForks = c.checkForks
+	depositConfig.Izar = o.deposits.izarHold(depositConfig, c.schedulesIzar)
 	c.depositSettings = depositConfig.DepositSettings()
 	c.deposits, err = deposits.New(depositConfig, seeds)
 	if err != nil {
@@ -286,6 +287,7 @@ func (o *options) addAPI(
 	cfg.Validators.Chain = chain
 	cfg.Operation.DepositEvents = depositEvents
 	cfg.Validators.Stakes = c.deposits.StakePlanner()
+	cfg.Validators.Izar = c.deposits.Izar()
 	cfg.Validators.DefaultPool = o.deposits.defaultPool()
 	if len(o.deposits.rpc) > 0 {
 		cfg.Validators.MissingDeposits = c.deposits.Index().Missing

@@ -63,6 +63,7 @@ type depositOptions struct {
 	maxPerDay              int
 	spareKeys              int
 	onOff                  string
+	beforeIzar             bool
 }
 
 func (o *depositOptions) bind(all *pflag.FlagSet) {
@@ -125,6 +126,9 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 	f.StringVar(&o.onOff, flagDeposits, "on",
 		"whether the cluster makes new deposits: on or off; with off, it needs no funding account, and rejects "+
 			"requests for more keys than are free")
+	f.BoolVar(&o.beforeIzar, flagBeforeIzar, false,
+		"pay for new validators and top-ups on mainnet, and on a public network that schedules the Izar fork; "+
+			"a deposit that is still queued at that fork is at best refunded")
 	all.AddFlagSet(f)
 }
 

@@ -171,6 +171,9 @@ deposits:
     address: ""
   # Maximum deposits signed within 24 hours; limits the cost of a compromised pod. 0: no limit.
   maxPerDay: 10
+  # Pay for new validators and top-ups on mainnet, and on a public network that schedules the Izar
+  # fork. A deposit that is still queued at that fork is at best refunded.
+  beforeIzar: false
   # Keys to keep ready beyond current requests.
   spareKeys: 0
   # Maximum deposits that are signed but not included in a block.

@@ -129,7 +129,7 @@ func (b *Backend) build() (*types.Block, error) {
 		Parent: parent.Hash(), Timestamp: parent.Time + 1, BeaconRoot: &common.Hash{}, Withdrawals: types.Withdrawals{},
 		Random: common.BigToHash(big.NewInt(blocksBuilt.Add(1))),
 	}
-	if b.geth.BlockChain().Config().AmsterdamTime != nil {
+	if b.geth.BlockChain().Config().IsAmsterdam(parent.Number, args.Timestamp) {
 		args.SlotNum = &args.Timestamp
 	}
 	block, _, err := b.geth.Miner().BuildTestingPayload(args, nil, false, nil)

@@ -20,8 +20,8 @@ type laterFork struct {
 }
 
 // checkCredentials holds back a deposit with BLS credentials once any fork after Gloas is
-// scheduled. The Heze fork burns such deposits when they leave the deposit queue (EIP-8365). A
-// deposit can wait in that queue for weeks, so it is unsafe however far away the fork is.
+// scheduled. The Heze fork burns such deposits (EIP-8365), and Izar locks the stake of those that
+// came earlier. So it is unsafe however far away the fork is, and whether this version knows it.
 func (it *depositIteration) checkCredentials(ctx context.Context, view *fsm.View, k *fsmpb.Key) *waiting.Reason {
 	hasBLS := it.cfg.Withdrawal.Kind == BLS && view.TermsOf(k) == nil
 	if !hasBLS || it.cfg.ForkAfterGloas == nil {

@@ -46,6 +46,10 @@ func (it *depositIteration) chooseKeys(ctx context.Context, view *fsm.View) ([]*
 	if w := it.checkForks(view); w != nil && hasAny(view.ToSign()) {
 		return nil, w
 	}
+	// This check must follow checkForks, which waits until the chain's schedule is known.
+	if it.cfg.Izar.Applies() {
+		return nil, nil // reportIzar adds the reason.
+	}
 	slots := it.freeSlots(view)
 	left, limitReached := it.depositsLeftToday(view)
 	var keys []*fsmpb.Key

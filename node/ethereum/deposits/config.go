@@ -19,6 +19,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/depositindex"
 	"github.com/keysteward/keysteward/node/ethereum/funding"
+	"github.com/keysteward/keysteward/node/ethereum/izar"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/outside"
 	"github.com/keysteward/keysteward/node/tracing"
@@ -78,6 +79,8 @@ type Config struct {
 	// CheckForks reports which of the chain's forks this program does not know. It may be nil, and
 	// must not block.
 	CheckForks func() watcher.ForkCheck
+	// Izar makes new deposits and top-ups wait while it applies. It may be nil.
+	Izar *izar.Hold
 	// AmountGwei is the stake per key in gwei; validator.CheckAmount must accept it.
 	AmountGwei uint64
 	// InFlight is the maximum number of deposits that are signed and not yet included, 1 to

@@ -28,9 +28,9 @@ const (
 	// minTip is the minimum tip in wei per gas. Execution clients reject transactions without a
 	// tip.
 	minTip = params.GWei
-	// maxTransactionFee is the highest gas limit times fee cap, in wei, that go-ethereum and Besu
-	// accept by default. They refuse a transaction above it however low the base fee is, and its
-	// nonce would block all later transactions of the account.
+	// maxTransactionFee is the highest gas limit times fee cap, in wei, that go-ethereum, Reth and
+	// Erigon accept by default. They refuse a transaction above it however low the base fee is, and
+	// its nonce would block all later transactions of the account.
 	maxTransactionFee = params.Ether
 )
 
@@ -55,7 +55,7 @@ func (c Config) feeLimit(gas uint64) feeLimit {
 	configured := new(big.Int).SetUint64(c.MaxFee())
 	accepted := new(big.Int).SetUint64((maxTransactionFee - 1) / gas)
 	if accepted.Cmp(configured) < 0 {
-		return feeLimit{accepted, "the 1 ETH that execution clients allow for the gas of one transaction: " +
+		return feeLimit{accepted, "the 1 ETH that most execution clients allow for the gas of one transaction: " +
 			"wait for lower fees"}
 	}
 	return feeLimit{configured, fmt.Sprintf("--max-fee-gwei %s: wait for lower fees or raise the limit",

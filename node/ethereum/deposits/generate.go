@@ -25,10 +25,10 @@ const (
 func missingKeys(view *fsm.View) int { return view.Shortfall() + view.SpareShortfall() }
 
 // setSpareKeys records in the replicated state how many spare keys this leader is configured to
-// keep.
+// keep. It wants none while it would not buy them, so that they raise no alarm.
 func (it *depositIteration) setSpareKeys(ctx context.Context) error {
 	want := uint32(it.cfg.SpareKeys) //nolint:gosec // checked against fsm.MaxSpareKeys
-	if it.cfg.Off || !it.cfg.Configured() {
+	if it.cfg.Off || !it.cfg.Configured() || it.cfg.Izar.Applies() {
 		want = 0
 	}
 	if it.session.View().DepositStatus().GetSpareKeys() == want {

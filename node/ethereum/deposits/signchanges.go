@@ -9,6 +9,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/izar"
 	"github.com/keysteward/keysteward/node/ethereum/stake"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/format"
@@ -180,6 +181,9 @@ func (it *depositIteration) checkChange(view *fsm.View, s *fsmpb.StakeChange) er
 	}
 	if it.cfg.Off {
 		return errors.New("deposits are disabled on the leader (--deposits off)")
+	}
+	if it.cfg.Izar.Applies() {
+		return errors.New(izar.Explanation)
 	}
 	depositCount := it.toDepositCount(s.GetOperation().GetAmountGwei())
 	if left, _ := it.depositsLeftToday(view); depositCount > left {

@@ -28,7 +28,7 @@ type Credentials [32]byte
 // BLSWarning says why new validators on a public network should not get BLS credentials (EIP-8365).
 const BLSWarning = "from the Heze fork on, " +
 	"a deposit for a new validator with BLS withdrawal credentials (0x00) is burned, " +
-	"even if it was made weeks earlier and still waits in the queue: use --withdrawal-address"
+	"and the Izar fork locks the stake of earlier ones: use --withdrawal-address"
 
 // BLSCredentials returns credentials for a BLS withdrawal key (0x00).
 func BLSCredentials(withdrawal PublicKey) Credentials {

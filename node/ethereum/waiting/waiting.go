@@ -58,6 +58,9 @@ const (
 	// BLSCredentials means that a scheduled fork can burn deposits with BLS withdrawal credentials.
 	// Other deposits continue.
 	BLSCredentials Code = "bls-credentials"
+	// BeforeIzar means that a new validator may not be ready for the Izar fork. Signed deposits
+	// continue.
+	BeforeIzar Code = "before-izar"
 	// InsufficientFunds means that the balance of the funding account is too low for the next
 	// deposit.
 	InsufficientFunds Code = "insufficient-funds"

@@ -109,8 +109,17 @@ func (f *depositDataFlags) run(cmd *cobra.Command, a *kit.App) error {
 		return err
 	}
 	m.Close()
+	warnOfIzar(cmd, network)
 	files := depositFiles{out: f.outputFile}
 	return files.write(cmd, file)
+}
+
+// warnOfIzar warns whoever gets deposit data for mainnet. That is about money, so --quiet does not
+// silence it.
+func warnOfIzar(cmd *cobra.Command, network validator.Network) {
+	if network.IsMainnet() {
+		kit.Warn(cmd, validator.IzarWarning)
+	}
 }
 
 // writeDepositData writes content to a new file, or to standard output if name is empty.

@@ -118,6 +118,9 @@ func (f *exportFlags) exportOffered(ctx context.Context, cmd *cobra.Command, c *
 	}
 	m.Close()
 	warnOfLeftOut(cmd, file.leftOut)
+	if len(file.keys) > 0 {
+		warnOfIzar(cmd, file.network)
+	}
 	if err := f.write(cmd, content); err != nil {
 		return err
 	}

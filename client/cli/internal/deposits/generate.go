@@ -194,7 +194,7 @@ func (f *generateFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 			kit.Warn(cmd, warning)
 		}
 	}
-	content, err := f.offer(ctx, c, pool, wanted, m)
+	content, err := f.offer(ctx, cmd, c, pool, wanted, m)
 	if err != nil {
 		return err
 	}
@@ -219,7 +219,7 @@ func (f *generateFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 
 // offer gets the deposit data for the batch from the servers, verifies it, and returns it.
 func (f *generateFlags) offer(
-	ctx context.Context, c *client.Client, pool wire.Pool, wanted batch, m *kit.Meter,
+	ctx context.Context, cmd *cobra.Command, c *client.Client, pool wire.Pool, wanted batch, m *kit.Meter,
 ) ([]byte, error) {
 	b, fresh, err := f.storeBatch(wanted)
 	if err != nil {
@@ -246,6 +246,9 @@ func (f *generateFlags) offer(
 			client.ErrAnswer, format.Plural(len(file.keys), "key"), f.count)
 	case err != nil && len(file.keys) > 0:
 		return nil, fmt.Errorf("%s was not written: %w; repeating the command continues with the same keys", f.out, err)
+	case err == nil:
+		m.Close()
+		warnOfIzar(cmd, file.network)
 	}
 	return content, err
 }

@@ -23,6 +23,7 @@ type offeredFile struct {
 	check    func(validator.DepositData) error
 	progress func(keys int)
 
+	network validator.Network
 	keys    map[validator.PublicKey]bool
 	leftOut []wire.LeftOutOffer
 }
@@ -41,6 +42,7 @@ func (f *offeredFile) build(pages iter.Seq2[wire.DepositDataPage, error]) ([]byt
 		if err != nil {
 			return nil, err
 		}
+		f.network = network
 		f.leftOut = append(f.leftOut, page.LeftOut...)
 		part := &bytes.Buffer{}
 		parts = append(parts, part)

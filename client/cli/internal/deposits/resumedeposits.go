@@ -17,6 +17,9 @@ import (
 // That command has no effect on deposits with any other reason code.
 const reasonStopped = "stopped"
 
+// reasonBeforeIzar is the reason code of a wait that only a flag of the servers ends.
+const reasonBeforeIzar = "before-izar"
+
 type resumeFlags struct {
 	kit.Connection
 
@@ -87,11 +90,12 @@ func (f *resumeFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 		lines = append(lines, "deposits resumed; they were stopped because: "+account.Stop.Reason)
 	}
 	if why := before.Waiting; why.Code != "" && why.Code != reasonStopped {
-		lines = append(
-			lines,
-			fmt.Sprintf("deposits are waiting for another reason (%s), and will continue automatically: %s",
-				why.Code, why.Detail),
-		)
+		outlook := "and will continue automatically"
+		if why.Code == reasonBeforeIzar {
+			outlook = "which resuming does not end"
+		}
+		lines = append(lines,
+			fmt.Sprintf("deposits are waiting for another reason (%s), %s: %s", why.Code, outlook, why.Detail))
 	}
 	if len(lines) == 0 {
 		lines = []string{"deposits were not stopped"}

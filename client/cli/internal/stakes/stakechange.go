@@ -22,6 +22,8 @@ type stakeFlags struct {
 	yes, print, wait bool
 }
 
+const mainnetChainID = "0x1"
+
 const stakeHelp = `
 Repeating the command is safe: it shows the state of the first request and sends nothing
 new. To make the same change a second time, give a new --id.
@@ -116,6 +118,9 @@ func (f *stakeFlags) run(cmd *cobra.Command, c *client.Client, op wire.StakeOper
 		return err
 	}
 	showStake(cmd, p)
+	if op.Kind == wire.StakeOperationKindTopUp && p.Transaction.ChainID == mainnetChainID {
+		kit.Warn(cmd, validator.IzarWarning)
+	}
 	if f.print || !p.ByCluster {
 		return f.printTransaction(cmd, p.Transaction)
 	}

@@ -139,6 +139,9 @@ KEYSTEWARD_AMOUNT_GWEI: {{ int64 .amountGwei | quote }}
 {{- with include "keysteward.limit" .maxPerDay }}
 KEYSTEWARD_MAX_DEPOSITS_PER_DAY: {{ quote . }}
 {{- end }}
+{{- if .beforeIzar }}
+KEYSTEWARD_DEPOSITS_BEFORE_IZAR: "true"
+{{- end }}
 KEYSTEWARD_SPARE_KEYS: {{ int64 .spareKeys | quote }}
 KEYSTEWARD_DEPOSITS_IN_FLIGHT: {{ int64 .inFlight | quote }}
 KEYSTEWARD_MAX_FEE_GWEI: {{ int64 .maxFeeGwei | quote }}

@@ -1,0 +1,53 @@
+package validators
+
+import (
+	"fmt"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/problem"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/izar"
+	"github.com/keysteward/keysteward/node/ethereum/waiting"
+	"github.com/keysteward/keysteward/node/format"
+)
+
+// holdsDeposits reports whether only the Izar fork keeps the cluster from buying keys for a
+// request.
+func (s *Service) holdsDeposits(view *fsm.View, body allocationBody) bool {
+	return s.cfg.Izar.Applies() && view.MayPayFor(view.Pool(body.Pool).GetId()) &&
+		view.Secret(fsm.SecretSeed) != nil && !view.RestoreOpen()
+}
+
+// forbidsDeposits reports whether the state machine must refuse the request if it needs a deposit.
+// It does not subtract lost keys from such a request. So a pod that has lost keys asks as usual,
+// and the deposit controller withdraws its request if necessary.
+func (s *Service) forbidsDeposits(view *fsm.View, body allocationBody) bool {
+	return s.cfg.PoolOnly || (s.holdsDeposits(view, body) && body.keysToGet(view) == int(body.Keys))
+}
+
+func (b *allocationBody) izarRequest(view *fsm.View) izar.Request {
+	return izar.Request{Pod: b.pod(), Pool: view.Pool(b.Pool).GetId(), Keys: b.keysToGet(view)}
+}
+
+// waitForIzar answers 202 to a pod that needs a deposit. Its request is not stored.
+func (s *Service) waitForIzar(view *fsm.View, body allocationBody) httpserver.Answer {
+	r := body.izarRequest(view)
+	return waitForKeystores(view, body, wire.Reason{
+		Code:  string(waiting.BeforeIzar),
+		Since: s.cfg.Izar.Add(r).UTC(),
+		Detail: fmt.Sprintf("pool %s cannot spare %s: ask for fewer, or import keys; none are bought, because %s",
+			view.PoolName(r.Pool), format.Plural(r.Keys, "key"), izar.Explanation),
+	})
+}
+
+// checkTopUp refuses a top-up instead of storing it. A stored one would expire in minutes, and
+// meanwhile block an exit of the same key.
+func (s *Service) checkTopUp(op *fsmpb.StakeOperation) error {
+	if op.GetKind() != fsmpb.StakeOperation_KIND_TOP_UP || !s.cfg.Izar.Applies() {
+		return nil
+	}
+	return problem.New(problem.WrongState, "nothing was sent: top-ups wait (%s), because %s",
+		waiting.BeforeIzar, izar.Explanation)
+}
