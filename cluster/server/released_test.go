@@ -18,24 +18,8 @@ func TestReleasedCommandsStay(t *testing.T) {
 	AddCommands(root, "test")
 	root.InitDefaultCompletionCmd()
 	commands, variables := listed(root)
-	// The released alias describe is now a command. It counts only while it takes all that get
-	// takes.
-	if len(interfaces.Removed(linesBelow(commands, "get"), linesBelow(commands, "describe"))) == 0 {
-		commands = append(commands, "keysteward get alias describe")
-	}
 	interfaces.Check(t, "commands.txt", commands)
 	interfaces.Check(t, "environment.txt", variables)
-}
-
-// linesBelow returns the subcommands and flags of a command, without its name.
-func linesBelow(commands []string, name string) (lines []string) {
-	for _, line := range commands {
-		rest, isBelow := strings.CutPrefix(line, "keysteward "+name+" ")
-		if isBelow && !strings.HasPrefix(rest, "alias ") {
-			lines = append(lines, rest)
-		}
-	}
-	return lines
 }
 
 // listed returns the command and its subcommands with their flags and value types, and the

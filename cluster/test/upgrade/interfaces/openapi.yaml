@@ -1,7 +1,7 @@
 openapi: 3.0.3
 info:
   title: Keysteward
-  version: 0.11.0
+  version: 0.12.0
   license: {name: Apache-2.0, url: "https://www.apache.org/licenses/LICENSE-2.0"}
 servers:
   - {url: /}
@@ -129,6 +129,40 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/Lease"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/lost-keys:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    get:
+      operationId: listLostKeys
+      tags: [allocations]
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/LostKeysList"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/lost-keys/{pool}/{namespace}/{pod}:
+    parameters:
+      - {name: pool, in: path, required: true, schema: {type: string}}
+      - {$ref: "#/components/parameters/Namespace"}
+      - {$ref: "#/components/parameters/PodName"}
+      - {$ref: "#/components/parameters/Forward"}
+    delete:
+      operationId: clearLostKeys
+      tags: [allocations]
+      parameters:
+        - name: fence
+          in: query
+          required: true
+          schema: {type: integer, format: int64, minimum: 0}
+      responses:
+        "204":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        default: {$ref: "#/components/responses/Problem"}
   /assignments:
     parameters:
       - {$ref: "#/components/parameters/Forward"}
@@ -182,7 +216,13 @@ paths:
     get:
       operationId: assignmentsCSV
       tags: [allocations]
-      parameters: [*pageQ, *pageNs, *pool, *pageState]
+      parameters:
+        - *pageQ
+        - *pageNs
+        - *pool
+        - *pageState
+        - {name: health, in: query, schema: {type: string}}
+        - {name: by, in: query, schema: {type: string}}
       responses:
         "200":
           content: {text/csv: {schema: {type: string}}}
@@ -201,6 +241,14 @@ paths:
         - name: validatorIndex
           in: query
           schema: {type: integer, format: int64, minimum: 0}
+        - &keyNamespace
+          name: namespace
+          in: query
+          schema: {type: string}
+        - &keyPod
+          name: pod
+          in: query
+          schema: {type: string}
         - *pool
         - {$ref: "#/components/parameters/Cursor"}
         - {$ref: "#/components/parameters/Limit"}
@@ -300,6 +348,26 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/ExportedKeys"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/keys/{pubkey}/unretire:
+    parameters:
+      - {$ref: "#/components/parameters/Pubkey"}
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: unretireKey
+      tags: [keys]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/RetiredKey"}
+      responses:
+        "200":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Key"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/keys/erase:
     parameters:
@@ -522,6 +590,79 @@ paths:
               schema: {$ref: "#/components/schemas/MoveEffects"}
         "204": {}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/keys/confirm-stopped:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: confirmKeysStopped
+      tags: [keys]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/StoppedKeys"}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/KeyResults"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/keys/retire:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: retireKeys
+      tags: [keys]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Retirements"}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/KeyResults"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/keys/unretire:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: unretireKeys
+      tags: [keys]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/RetiredKeys"}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/KeyResults"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/keys/lookup:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: findKeys
+      tags: [keys]
+      parameters:
+        - {$ref: "#/components/parameters/Cursor"}
+        - {$ref: "#/components/parameters/Limit"}
+        - {$ref: "#/components/parameters/Consistency"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/KeySelection"}
+      responses:
+        "200":
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/FoundKeys"}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/key-checks:
     parameters:
       - {$ref: "#/components/parameters/Forward"}
@@ -687,6 +828,8 @@ paths:
         - name: state
           in: query
           schema: {$ref: "#/components/schemas/DepositState"}
+        - *keyNamespace
+        - *keyPod
         - *pool
         - {$ref: "#/components/parameters/Cursor"}
         - {$ref: "#/components/parameters/Limit"}
@@ -768,6 +911,23 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/StakePreview"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/keys/preview-compounding:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: previewCompounding
+      tags: [deposits]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PublicKeys"}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/CompoundingPreviews"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/deposits/resume:
     parameters:
@@ -1068,6 +1228,9 @@ paths:
           in: query
           schema: {type: integer, format: int64, minimum: 0, default: 0}
         - {$ref: "#/components/parameters/Limit"}
+        - name: last
+          in: query
+          schema: {type: integer, format: int64, minimum: 1}
         - name: action
           in: query
           schema: {type: string, maxLength: 128}
@@ -2307,7 +2470,11 @@ paths:
       operationId: updateLogicalCloud
       tags: [clouds]
       parameters:
+        - name: adoptNamespace
+          in: query
+          schema: {type: string}
         - {$ref: "#/components/parameters/KeepNamespace"}
+        - {$ref: "#/components/parameters/DeleteNamespace"}
       responses:
         "202":
           headers:
@@ -2345,6 +2512,7 @@ paths:
       tags: [clouds]
       parameters:
         - {$ref: "#/components/parameters/KeepNamespace"}
+        - {$ref: "#/components/parameters/DeleteNamespace"}
       responses:
         "200":
           headers:
@@ -2363,6 +2531,7 @@ paths:
       tags: [clouds]
       parameters:
         - {$ref: "#/components/parameters/KeepNamespace"}
+        - {$ref: "#/components/parameters/DeleteNamespace"}
       responses:
         "202":
           headers:
@@ -3089,6 +3258,10 @@ components:
       name: keepNamespace
       in: query
       schema: {type: boolean, default: false}
+    DeleteNamespace:
+      name: deleteNamespace
+      in: query
+      schema: {type: boolean, default: false}
     KubeconfigExec:
       name: exec
       in: query
@@ -3175,7 +3348,29 @@ components:
         keys:
           type: array
           items: {type: string}
+        lostKeys: {type: integer}
         secrets: {$ref: "#/components/schemas/Sealed"}
+    LostKeys:
+      type: object
+      additionalProperties: false
+      required: [namespace, pod, pool, count, keys, fence]
+      properties:
+        namespace: {type: string}
+        pod: {type: string}
+        pool: {type: string}
+        count: {type: integer}
+        keys:
+          type: array
+          items: {type: string}
+        fence: {type: integer, format: int64}
+    LostKeysList:
+      type: object
+      additionalProperties: false
+      required: [pods]
+      properties:
+        pods:
+          type: array
+          items: {$ref: "#/components/schemas/LostKeys"}
     Rest:
       type: object
       additionalProperties: false
@@ -3235,6 +3430,7 @@ components:
         pod: {type: string}
         podUid: {type: string}
         keys: {type: integer}
+        lostKeys: {type: integer}
         held: {type: integer}
         ready: {type: integer}
         depositing: {type: integer}
@@ -3504,10 +3700,6 @@ components:
         shareVersion: {type: string}
         loadedVersion: {type: string}
         loaded: {type: array, items: {type: string}}
-        waiting:
-          type: string
-          format: byte
-        attested: {type: boolean}
         client: {$ref: "#/components/schemas/ClientFindings"}
     ClientFindings:
       type: object
@@ -3559,6 +3751,7 @@ components:
         noDeposit: {type: boolean}
         returned: {type: boolean}
         erasedAt: {type: string, format: date-time}
+        canUnretire: {type: boolean}
         reimportable: {type: boolean}
         restsUntil: {type: string}
         quarantineEndsAt: {type: string, format: date-time}
@@ -3673,6 +3866,9 @@ components:
           type: array
           items: {$ref: "#/components/schemas/Pause"}
         discardedImports:
+          type: array
+          items: {type: string}
+        erasedKeys:
           type: array
           items: {type: string}
         podsWithPausedKeys:
@@ -3793,6 +3989,8 @@ components:
           type: boolean
         keepFeeRecipients:
           type: boolean
+        revertFeeRecipients:
+          type: boolean
     TokenExtension:
       type: object
       additionalProperties: false
@@ -3809,6 +4007,12 @@ components:
         tokens:
           type: array
           items: {$ref: "#/components/schemas/Token"}
+    RetiredKey:
+      type: object
+      additionalProperties: false
+      required: [fence]
+      properties:
+        fence: {type: integer, format: int64, minimum: 0}
     Retirement:
       type: object
       additionalProperties: false
@@ -4145,6 +4349,72 @@ components:
         epoch: {type: integer, format: int64}
         signature: {type: string}
         submitted: {type: boolean}
+    KeySelection:
+      type: object
+      additionalProperties: false
+      properties:
+        pubkeys: {type: array, items: {type: string}}
+        prefixes: {type: array, items: {type: string}}
+        validatorIndexes: {type: array, items: {type: integer, format: int64, minimum: 0}}
+        seedRanges: {type: array, items: {$ref: "#/components/schemas/SeedRange"}}
+    SeedRange:
+      type: object
+      additionalProperties: false
+      required: [first, last]
+      properties:
+        first: {type: integer, format: int64, minimum: 0}
+        last: {type: integer, format: int64, minimum: 0}
+    FoundKeys:
+      type: object
+      additionalProperties: false
+      required: [keys]
+      properties:
+        keys: {type: array, items: {$ref: "#/components/schemas/Key"}}
+        nextCursor: {type: string}
+    FencedKey:
+      type: object
+      additionalProperties: false
+      required: [pubkey, fence]
+      properties:
+        pubkey: {type: string}
+        fence: {type: integer, format: int64, minimum: 0}
+    StoppedKeys:
+      type: object
+      additionalProperties: false
+      required: [keys]
+      properties:
+        keys: {type: array, items: {$ref: "#/components/schemas/FencedKey"}}
+        withoutDeposit: {type: boolean}
+        withoutChainCheck: {type: boolean}
+        named: {type: boolean}
+    Retirements:
+      type: object
+      additionalProperties: false
+      required: [pubkeys, reason]
+      properties:
+        pubkeys: {type: array, items: {type: string}}
+        reason: {type: string, minLength: 1, maxLength: 256}
+        force: {type: boolean}
+    RetiredKeys:
+      type: object
+      additionalProperties: false
+      required: [keys]
+      properties:
+        keys: {type: array, items: {$ref: "#/components/schemas/FencedKey"}}
+    KeyResults:
+      type: object
+      additionalProperties: false
+      required: [results]
+      properties:
+        results: {type: array, items: {$ref: "#/components/schemas/KeyResult"}}
+    KeyResult:
+      type: object
+      additionalProperties: false
+      required: [pubkey]
+      properties:
+        pubkey: {type: string}
+        key: {$ref: "#/components/schemas/Key"}
+        problem: {$ref: "#/components/schemas/Problem"}
     StoppedKey:
       type: object
       additionalProperties: false
@@ -4248,6 +4518,20 @@ components:
         requestFeeWei: {type: integer, format: int64}
         byCluster: {type: boolean}
         transaction: {$ref: "#/components/schemas/WalletTransaction"}
+    CompoundingPreviews:
+      type: object
+      additionalProperties: false
+      required: [results]
+      properties:
+        results: {type: array, items: {$ref: "#/components/schemas/CompoundingPreview"}}
+    CompoundingPreview:
+      type: object
+      additionalProperties: false
+      required: [pubkey]
+      properties:
+        pubkey: {type: string}
+        preview: {$ref: "#/components/schemas/StakePreview"}
+        refusal: {type: string}
     WalletTransaction:
       type: object
       additionalProperties: false
@@ -4354,6 +4638,14 @@ components:
         replacedCluster: {type: string}
         replacedIndex: {type: integer, format: int64}
         discardedImports:
+          type: array
+          x-go-type-skip-optional-pointer: false
+          items: {type: string}
+        retiredAgain:
+          type: array
+          x-go-type-skip-optional-pointer: false
+          items: {type: string}
+        erasedKeys:
           type: array
           x-go-type-skip-optional-pointer: false
           items: {type: string}
@@ -5133,6 +5425,7 @@ components:
         attested: {type: integer}
         expected: {type: integer}
         unknown: {type: integer}
+        awaited: {type: integer}
         concern: {type: string}
     EpochRow:
       type: object
@@ -5196,6 +5489,7 @@ components:
         outage: {type: string}
         attention: {$ref: "#/components/schemas/Attention"}
         notes: {type: array, items: {type: string}}
+        failingPods: {type: array, items: {$ref: "#/components/schemas/ObjectHealth"}}
         grid: {$ref: "#/components/schemas/EpochGrid"}
         validators: {$ref: "#/components/schemas/ValidatorCounts"}
         keys: {$ref: "#/components/schemas/KeyFigures"}
@@ -5541,6 +5835,7 @@ components:
         by: {type: string}
         credential: {type: string}
         refused: {type: string}
+        unchanged: {type: boolean}
     EventList:
       type: object
       additionalProperties: false

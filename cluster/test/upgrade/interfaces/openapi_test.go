@@ -27,25 +27,12 @@ const (
 func TestReleasedHTTPAPIStays(t *testing.T) {
 	t.Parallel()
 	present := filepath.Join("..", "..", "..", "..", "api", "openapi.yaml")
-	if gone := breaks(t, withoutPprofSlash(t, recorded), present); gone != "" {
+	if gone := breaks(t, recorded, present); gone != "" {
 		t.Fatal(interfaces.Complaint(recorded, strings.Split(gone, "\n")))
 	}
 	if os.Getenv(interfaces.Record) != "" {
 		require.NoError(t, os.WriteFile(recorded, withoutWords(t, present), 0o600))
 	}
-}
-
-// withoutPprofSlash returns a copy of a released document in which /debug/pprof/ is spelled as
-// today, because linters reject a path that ends with a slash. The released path is still served,
-// which api/servertest checks.
-func withoutPprofSlash(t *testing.T, path string) string {
-	t.Helper()
-	text, err := os.ReadFile(path)
-	require.NoError(t, err)
-	path = filepath.Join(t.TempDir(), recorded)
-	require.NoError(t, os.WriteFile(path,
-		bytes.Replace(text, []byte("/debug/pprof/:"), []byte("/debug/pprof:"), 1), 0o600))
-	return path
 }
 
 // breaks returns the changes from before to now that break clients.
