@@ -1,9 +1,11 @@
 package fsm
 
 import (
+	"bytes"
 	"compress/gzip"
 	"encoding/gob"
 	"flag"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -114,6 +116,11 @@ func randomLogs(t *testing.T) (logs [][]taken) {
 
 func writeDecided(t *testing.T, logs [][]taken) {
 	t.Helper()
+	released, err := os.ReadFile(releasedFieldsFile)
+	require.NoError(t, err)
+	if bytes.Contains(released, fmt.Appendf(nil, " %d\n", FeatureLevel)) {
+		t.Fatalf("level %d is released, so its decisions stay: begin the next level in feature.go", FeatureLevel)
+	}
 	f, err := os.Create(*decidedFile)
 	require.NoError(t, err)
 	zipped := gzip.NewWriter(f)
