@@ -45,7 +45,9 @@ func readAll(t *testing.T, api, tokenFile string) answers {
 	for _, path := range []string{"/v1/seed", "/v1/seal", "/v1/cluster", "/v1/signing/pauses"} {
 		a[path] = get(t, api+path, tokenFile)
 	}
-	unpaged := []string{"/v1/allocations", "/v1/tokens", "/v1/restore", "/v1/stake-changes", "/v1/suspensions"}
+	unpaged := []string{
+		"/v1/allocations", "/v1/tokens", "/v1/restore", "/v1/stake-changes", "/v1/suspensions", "/v1/lost-keys",
+	}
 	for _, path := range slices.Concat(paged, unpaged) {
 		read(path)
 	}

@@ -46,6 +46,7 @@ var releases = []release{
 	{"b463bd9e19bacd30680f764e1fdd726f583936b9", 11, "191"},
 	{"0e37afa79ef858c96534fcd8cd0d3254877c9274", 12, "190"},
 	{"a4fc60b5a764c9e1607f25df76f901465977b8c7", 13, "189"},
+	{"d625bb8e8c0c4734c9b0c13fb8916d27827d0da9", 14, "188"},
 }
 
 func (r release) name() string { return r.commit[:7] }
@@ -69,6 +70,8 @@ func (r release) knowsGenesis() bool { return r.level >= 11 }
 func (r release) recordsJustified() bool { return r.level >= 12 }
 
 func (r release) erasesKeys() bool { return r.level >= 13 }
+
+func (r release) countsLosses() bool { return r.level >= 14 }
 
 func forEachRelease(t *testing.T, test func(*testing.T, release)) {
 	t.Helper()

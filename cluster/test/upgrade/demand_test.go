@@ -3,6 +3,7 @@
 package upgrade
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -16,7 +17,8 @@ import (
 // The daily limit of deposits keeps the requests pending while the nodes are upgraded.
 func TestUpgradeKeepsPendingRequestsAndTakesNoKey(t *testing.T) {
 	t.Parallel()
-	r := newRolling(t, releases[len(releases)-1], "KEYSTEWARD_MAX_DEPOSITS_PER_DAY=5")
+	lastWithoutLosses := releases[slices.IndexFunc(releases, release.countsLosses)-1]
+	r := newRolling(t, lastWithoutLosses, "KEYSTEWARD_MAX_DEPOSITS_PER_DAY=5")
 	growing := r.keysOf("growing", 2)
 	reduced := r.keysOf("reduced", 3)
 	r.retire(reduced[0])

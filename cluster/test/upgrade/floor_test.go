@@ -176,7 +176,8 @@ func fetch(ctx context.Context, nodes *local.Nodes, url string) (status int, bod
 	return response.StatusCode, string(text)
 }
 
-// startTwoOfThree starts the first and the last member, and requires that they work at the floor.
+// startTwoOfThree starts the first and the last member, and requires that they work at the floor,
+// or at the release's level if that is higher.
 func (c *cluster) startTwoOfThree() {
 	c.t.Helper()
 	c.configure()
@@ -198,5 +199,5 @@ func (c *cluster) startTwoOfThree() {
 	}
 	cluster, err := c.clientWith(c.nodes.AdminToken()).Cluster(c.t.Context())
 	require.NoError(c.t, err)
-	require.Equal(c.t, node.MinFeatureLevel, cluster.FeatureLevel)
+	require.Equal(c.t, max(c.from.level, node.MinFeatureLevel), cluster.FeatureLevel)
 }

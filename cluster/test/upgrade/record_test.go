@@ -55,8 +55,11 @@ func TestRecord(t *testing.T) {
 	r.createPoolTokens("-suspended")
 	r.retireInPod()
 	r.eraseKeys()
+	erase := r.exportForErasure()
+	r.loseKeys()
 	r.createKeys()
 	r.createClouds()
+	r.adoptNamespace()
 	r.must("seal", "rotate")
 	r.createBackup()
 	r.allocate("after-the-backup", 4)
@@ -64,6 +67,7 @@ func TestRecord(t *testing.T) {
 	r.must("deposits", "resume")
 	r.writeAnswers(restoredFile)
 	r.narrowCloud()
+	erase()
 	r.restoreOverOffers()
 	r.allocateDespitePause("treasury", "treasury", 2)
 	r.allocateFrom("customer", "customer", 1)
@@ -73,6 +77,8 @@ func TestRecord(t *testing.T) {
 	r.lease(r.allocate("leased", 1))
 	r.endUnknownHistory()
 	r.assumeSource()
+	r.awaitReturnedKey()
+	r.createTenantData()
 	r.must("tokens", "create", "colleague", "--cloud", "shop/described", "--expires-in", "36500d")
 	r.must("tokens", "create", "new", "--role", "viewer", "--expires-in", "36500d")
 	r.writeSnapshot()
@@ -105,7 +111,7 @@ func (r *recording) offerSignIn() {
 	}
 }
 
-// awaitIdle waits until the state no longer changes: every deposit is final, the cloud waits for
+// awaitIdle waits until the state no longer changes: every deposit is final, the clouds wait for
 // Kubernetes, the pod of the shared pool is silent, and all members have announced their
 // key-encryption keys.
 func (r *recording) awaitIdle() {
@@ -118,9 +124,11 @@ func (r *recording) awaitIdle() {
 		if page.Waiting.Code != "" && page.Waiting.Code != "stopped" {
 			return false
 		}
-		cloud, err := r.client.CloudStatus(r.t.Context(), "shop", "waiting")
-		if err != nil || cloud.Clusters[0].Reason.Code == "" || cloud.Clusters[0].Step != "request" {
-			return false
+		for _, name := range []string{"waiting", tenantCloud} {
+			cloud, err := r.client.CloudStatus(r.t.Context(), "shop", name)
+			if err != nil || cloud.Clusters[0].Reason.Code == "" || cloud.Clusters[0].Step != "request" {
+				return false
+			}
 		}
 		shared, err := r.client.Pool("shared").Get(r.t.Context())
 		if err != nil || slices.ContainsFunc(shared.Pods, func(p wire.PoolPod) bool { return p.State != "silent" }) {

@@ -32,6 +32,7 @@ var (
 	// that only the leader knows.
 	runtimeValues = regexp.MustCompile(`\.(appliedIndex|ageMs|leaseEndsInMs|recipient|leader|lag|api|depositEvents)$` +
 		`|^\./v1/pools\.pools\[\d+\]\.(keysLackingCopies|unservedKeys|pods\[\d+\]\.results)$` +
+		`|^\./v1/tokens\.tokens\[\d+\]\.lastUsed$` +
 		`|^\./v1/(audit\.head|cluster\.(term|` +
 		`featureLevel)|cluster\.nodes\[\d\]\.(sealed|silent)|deposits\.funds|seal\.node)$`)
 	// waitReason matches the reason for which the cloud waits: its Kubernetes no longer exists.
@@ -53,6 +54,9 @@ func TestReleasedFoldersOpen(t *testing.T) {
 		c := openReleased(t, from)
 		if from.recordsJustified() {
 			c.requireJustifiedEpochs()
+		}
+		if from.countsLosses() {
+			c.requireStoredDefaults()
 		}
 		c.startChain()
 		c.startTwoOfThree()
@@ -83,6 +87,9 @@ func TestReleasedFoldersOpen(t *testing.T) {
 		}
 		if from.erasesKeys() {
 			c.requireErasures()
+		}
+		if from.countsLosses() {
+			c.requireLosses()
 		}
 		c.requireSecrets()
 		if from.hasSigner() {
@@ -146,6 +153,9 @@ func restoreReleasedBackup(t *testing.T, from release) {
 	}
 	if from.erasesKeys() {
 		c.requireErasures()
+	}
+	if from.countsLosses() {
+		c.requireLosses()
 	}
 	c.requireSecrets()
 }
