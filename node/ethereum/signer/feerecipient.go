@@ -17,7 +17,7 @@ import (
 
 // refuseFeeRecipient refuses a message that names another fee recipient than the key's pool.
 //
-// A payload may also name an address that the key had in the last [watcher.SettlingEpochs]. Its
+// A payload may also name an address that was allowed in the last [watcher.SettlingEpochs]. Its
 // proposer has announced that address for the slot, and cannot take the announcement back. The
 // signed block commits to the payload, so a refusal would give the fees to nobody.
 func (c Chain) refuseFeeRecipient(
@@ -36,7 +36,7 @@ func (c Chain) refuseFeeRecipient(
 	}
 	settling := time.Duration(watcher.SettlingEpochs*c.SlotsPerEpoch*c.SecondsPerSlot) * time.Second
 	isPayload := m.Type == message.TypeExecutionPayloadEnvelope
-	if isPayload && hadRecipientSince(view, pubkey, *m.FeeRecipient, now.Add(-settling)) {
+	if isPayload && wasAllowedSince(view, pubkey, *m.FeeRecipient, now.Add(-settling)) {
 		return nil
 	}
 	return &fsm.Refusal{
@@ -46,10 +46,11 @@ func (c Chain) refuseFeeRecipient(
 	}
 }
 
-// hadRecipientSince reports whether a key's pool has named the address at some time since then. It
-// undoes the changes of pools and the key's moves, newest first, as the audit records show them. So
-// every member gives the same answer, also after a restart.
-func hadRecipientSince(view *fsm.View, pubkey validator.PublicKey, address [20]byte, since time.Time) bool {
+// wasAllowedSince reports whether a key's pool has named the address at some time since then, or
+// has left the choice to the validator client. It undoes the changes of pools and the key's moves,
+// newest first, as the audit records show them. So every member gives the same answer, also after a
+// restart.
+func wasAllowedSince(view *fsm.View, pubkey validator.PublicKey, address [20]byte, since time.Time) bool {
 	wanted := audit.Address(address[:])
 	pool := view.PoolOf(view.Key(pubkey[:]))
 	earlier := make(map[string]string) // the fee recipients of the pools whose changes are undone
@@ -70,7 +71,9 @@ func hadRecipientSince(view *fsm.View, pubkey validator.PublicKey, address [20]b
 		default:
 			continue
 		}
-		if cmp.Or(earlier[pool], audit.Address(view.Pool(pool).GetSettings().GetFeeRecipient())) == wanted {
+		named := cmp.Or(earlier[pool], audit.Address(view.Pool(pool).GetSettings().GetFeeRecipient()))
+		clientsChose := named == audit.NoAddress && pool != fsm.NoPool
+		if named == wanted || clientsChose {
 			return true
 		}
 	}

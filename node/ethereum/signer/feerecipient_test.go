@@ -80,9 +80,13 @@ func TestPayloadMayPayAFormerRecipientForTwoEpochs(t *testing.T) {
 	}
 	put("a", 0)
 	put("b", 7)
-	move("a", keys...)
+	move("a", keys[:2]...)
+	now = now.Add(10 * epoch)
 	put("a", 1)
-	require.Equal(t, []int{1}, signed(payload, keys[0]), "no address is not any address")
+	move("a", keys[2])
+	require.Len(t, signed(payload, keys[0]), 10, "its client chose the address")
+	require.Len(t, signed(payload, keys[2]), 10, "as in the default pool")
+	require.Equal(t, []int{1}, signed(message.TypeProposerPreferences, keys[0]))
 
 	now = now.Add(10 * epoch)
 	put("a", 2)
@@ -118,8 +122,13 @@ func TestAnnouncedPayloadIsSignedAfterThePoolHasChanged(t *testing.T) {
 		}}))
 	}
 	put([20]byte{1})
-	key, by := keyNumber(0), requester("pod", "1")
-	c.must(fsmpb.NewCommand(&fsmpb.MoveKeys{Pool: "own", Pubkeys: [][]byte{key[:]}}))
+	key, by := keyNumber(2), requester("pod", "1")
+	c.must(fsmpb.NewCommand(&fsmpb.ImportKeys{
+		Pool: "own", Keys: []*fsmpb.ImportedKey{{Pubkey: key[:], Sealed: []byte{0, 0, 0, 1, 1}}},
+	}))
+	c.must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
+		Pubkey: key[:], Fence: c.node.View().Key(key[:]).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
+	}))
 	c.must(fsmpb.NewCommand(&fsmpb.AllocateToSigner{Pod: by.Pod, Keys: 1, Pool: "own"}))
 	sign := func(kind message.Type, recipient [20]byte) error {
 		_, err := c.Sign(t.Context(), by, key, &message.Message{Type: kind, FeeRecipient: &recipient})
