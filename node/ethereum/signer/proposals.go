@@ -16,6 +16,10 @@ import (
 // proposals that a [watcher.Summary] can list.
 const maxProposalRequests = 256
 
+// refusedPayloadMemory is how long a refused payload stays at least. The refusal itself can prove a
+// loss, also in an epoch that the leader could not read.
+const refusedPayloadMemory = time.Hour
+
 // ProposalLog has a node's signing requests that can explain a failed proposal: the requests for
 // execution payloads, and the refused requests for blocks. The signing history has the signed
 // blocks. A request stays until the chain is read for its slot, and after that for as long as its
@@ -92,7 +96,8 @@ func (s *Signer) Proposals(chain *watcher.Summary) ProposalLog {
 		firstUnread := (chain.Epoch + 1) * uint64(s.chain.SlotsPerEpoch) //nolint:gosec // positive
 		p.failed = chain.FailedSlots()
 		p.log.Requests = slices.DeleteFunc(p.log.Requests, func(r ProposalRequest) bool {
-			return r.Slot < firstUnread && !p.failed[r.Slot]
+			isRecentRefusal := r.Payload && r.Refusal != "" && time.Since(r.At) < refusedPayloadMemory
+			return r.Slot < firstUnread && !p.failed[r.Slot] && !isRecentRefusal
 		})
 	}
 	return ProposalLog{p.log.Since, slices.Clone(p.log.Requests)}

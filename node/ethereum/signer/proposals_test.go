@@ -36,7 +36,7 @@ func TestRequestsOfAFailedProposalOutlastAllOthers(t *testing.T) {
 	t.Parallel()
 	const perEpoch = 32
 	s := Signer{chain: Chain{SlotsPerEpoch: perEpoch}}
-	start := time.Now()
+	start := time.Now().Add(-24 * time.Hour)
 	refused := ProposalRequest{At: start, Slot: 32, Payload: true, Refusal: "malformed"}
 	late := ProposalRequest{At: start, Slot: 33, Payload: true}
 	for range 2 * maxProposalRequests {
@@ -61,6 +61,14 @@ func TestRequestsOfAFailedProposalOutlastAllOthers(t *testing.T) {
 	require.Equal(t, []ProposalRequest{refused, late}, s.Proposals(&chain).Requests[:2], "a flood of refusals")
 	require.Len(t, s.Proposals(&chain).Requests, maxProposalRequests)
 	require.NotContains(t, s.Proposals(&watcher.Summary{Epoch: chain.Epoch}).Requests, refused, "no longer listed")
+}
+
+func TestRefusedPayloadOutlastsAnEpochThatWasNotRead(t *testing.T) {
+	t.Parallel()
+	s := Signer{chain: Chain{SlotsPerEpoch: 32}}
+	refused := ProposalRequest{At: time.Now(), Slot: 7, Payload: true, Refusal: string(WrongRecipient)}
+	s.proposals.add(refused)
+	require.Equal(t, []ProposalRequest{refused}, s.Proposals(&watcher.Summary{Epoch: 5}).Requests)
 }
 
 func TestRequestsForPayloadsCountAsDuties(t *testing.T) {
