@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -67,11 +68,11 @@ func TestBothChainsForkAtTheSameTimes(t *testing.T) {
 			times := []*uint64{genesis.Config.AmsterdamTime, genesis.Config.BogotaTime}
 			for i, key := range []string{"GLOAS_FORK_EPOCH", "HEZE_FORK_EPOCH"} {
 				if forks[i] == 0 {
-					require.Equal(t, fmt.Sprint(uint64(math.MaxUint64)), string(config[key]))
+					require.Equal(t, strconv.FormatUint(math.MaxUint64, 10), string(config[key]))
 					require.Nil(t, times[i], key)
 					continue
 				}
-				require.Equal(t, fmt.Sprint(forks[i]), string(config[key]))
+				require.Equal(t, strconv.FormatUint(forks[i], 10), string(config[key]))
 				require.Equal(t, new(uint64(d.genesis.Unix())+forks[i]*8*4), times[i], key)
 			}
 			require.Equal(t, []byte{0x33}, genesis.Alloc[common.HexToAddress("0x8483")].Code, "geth's own contract")

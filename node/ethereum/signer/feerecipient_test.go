@@ -45,7 +45,7 @@ func TestPayloadMayPayAFormerRecipientForTwoEpochs(t *testing.T) {
 	chain := Chain{SecondsPerSlot: 12, SlotsPerEpoch: 32}
 	now := time.Unix(1_800_000_000, 0)
 	state := fsmtest.New("c")
-	state.Clock = func() int64 { return now.UnixMilli() }
+	state.Clock = func() int64 { return now.Unix() * 1000 }
 	state.RaiseFeatureLevel()
 	state.Must(fsmpb.NewCommand(&fsmpb.InstallKeyring{Sealed: []byte("keyring")}))
 	put := func(pool string, recipient byte) {
@@ -127,7 +127,9 @@ func TestAnnouncedPayloadIsSignedAfterThePoolHasChanged(t *testing.T) {
 		Pool: "own", Keys: []*fsmpb.ImportedKey{{Pubkey: key[:], Sealed: []byte{0, 0, 0, 1, 1}}},
 	}))
 	c.must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
-		Pubkey: key[:], Fence: c.node.View().Key(key[:]).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
+		Pubkey: key[:],
+		Fence:  c.node.View().Key(key[:]).GetFence(),
+		Proof:  &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
 	}))
 	c.must(fsmpb.NewCommand(&fsmpb.AllocateToSigner{Pod: by.Pod, Keys: 1, Pool: "own"}))
 	sign := func(kind message.Type, recipient [20]byte) error {

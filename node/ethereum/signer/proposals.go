@@ -42,7 +42,7 @@ type ProposalRequest struct {
 
 // proposalRecorder keeps this node's [ProposalLog].
 type proposalRecorder struct {
-	mu sync.Mutex
+	mu  sync.Mutex
 	log ProposalLog
 	// failed has the slots of the failed proposals in the latest summary of the chain.
 	failed map[uint64]bool

@@ -47,7 +47,10 @@ func TestRequestsOfAFailedProposalOutlastAllOthers(t *testing.T) {
 	for slot := uint64(34); slot < 225*perEpoch; slot++ {
 		s.proposals.add(ProposalRequest{At: start.Add(time.Hour), Slot: slot, Payload: true})
 		if slot >= 3*perEpoch {
-			chain = watcher.Summary{Epoch: slot/perEpoch - 2, WithoutPayload: []watcher.Proposal{{Slot: 32}, {Slot: 33}}}
+			chain = watcher.Summary{
+				Epoch:          slot/perEpoch - 2,
+				WithoutPayload: []watcher.Proposal{{Slot: 32}, {Slot: 33}},
+			}
 		}
 		log := s.Proposals(&chain)
 		require.Equal(t, []ProposalRequest{refused, late}, log.Requests[:2])

@@ -46,8 +46,10 @@ var logGuards = map[string]struct {
 	},
 	"entries wait for a snapshot": {
 		"TestLateEntriesTakeBackNoMember", "the member was taken back",
-		edit{"transport.go", "response, err = t.takeIn(rpc.Command, rpc.Reader)\n\t\t<-t.turn",
-			"<-t.turn\n\t\tresponse, err = t.takeIn(rpc.Command, rpc.Reader)"},
+		edit{
+			"transport.go", "response, err = t.takeIn(rpc.Command, rpc.Reader)\n\t\t<-t.turn",
+			"<-t.turn\n\t\tresponse, err = t.takeIn(rpc.Command, rpc.Reader)",
+		},
 	},
 	"a snapshot replaces the old log": {
 		"TestSnapshotReplacesUncommittedEntries", "the entry is still in the log",
@@ -55,8 +57,10 @@ var logGuards = map[string]struct {
 	},
 	"a snapshot ends a candidacy": {
 		"TestSnapshotMakesACandidateFollow", "it is still a candidate",
-		edit{"intake.go", "a, err := r.follow(q.RPCHeader, q.Term)",
-			"a, err := &raft.AppendEntriesResponse{Success: true}, error(nil)"},
+		edit{
+			"intake.go", "a, err := r.follow(q.RPCHeader, q.Term)",
+			"a, err := &raft.AppendEntriesResponse{Success: true}, error(nil)",
+		},
 	},
 	"a candidate keeps its voters": {
 		"TestCandidateAcceptsNoChangeOfMembers", "it has accepted the change",

@@ -33,7 +33,8 @@ func ownBuildersAdvice(client string) string {
 		return "Give the client its builders and their cap with its own flags (--builder-urls; " +
 			"in Lodestar --builder.urls, in Nimbus --payload-builder-url, in Grandine --payload-builder-urls)" + then
 	}
-	return "Give " + client + " its builders and their cap with its own flags (" + strings.Join(flags, ", ") + ")" + then
+	list := strings.Join(flags, ", ")
+	return "Give " + client + " its builders and their cap with its own flags (" + list + ")" + then
 }
 
 // onlyOwnBuildersAdvice is the advice for a validator client that takes no builders from the proxy.
