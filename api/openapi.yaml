@@ -4485,7 +4485,8 @@ components:
           type: array
           description: Public keys (0x…) in a fixed order.
           items: {type: string}
-        lostKeys: {type: integer, description: "Only in the answer to a request for keys: the lost keys that were subtracted from it."}
+        lostKeys: {type: integer, description: "Only in the answer to a request for keys: the lost keys that were subtracted from it, and `unboughtKeys`."}
+        unboughtKeys: {type: integer, description: "Only in the answer to a request for keys: the keys that were subtracted from it, because their deposits wait for the Izar fork."}
         secrets: {$ref: "#/components/schemas/Sealed"}
     LostKeys:
       type: object

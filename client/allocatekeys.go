@@ -23,8 +23,8 @@ const (
 // AllocateOptions describe a request for keys.
 type AllocateOptions struct {
 	Namespace, Pod, PodUID string
-	// Keys is the total number of keys for the pod. The pod gets fewer if it has lost some: see
-	// [Client.LostKeys].
+	// Keys is the total number of keys for the pod. The pod gets fewer if it has lost some (see
+	// [Client.LostKeys]), or while deposits wait for the Izar fork.
 	Keys int64
 	// Pool names the pool from which the keys come. An empty name means [DefaultPool].
 	Pool string

@@ -320,38 +320,61 @@ func (w keyTxn) recordRemoval(action auditaction.Action, a *fsmpb.Allocation, re
 }
 
 // checkFreeKeys refuses a request that forbids new deposits (PoolOnly) if the pool's existing keys
-// cannot satisfy it. It counts the keys that are free, that are expected to become free (see
-// [dueKeys]), and that the pod already holds or has reserved.
+// cannot satisfy it.
 func (w keyTxn) checkFreeKeys(c keyRequest) *Refusal {
 	if !c.GetPoolOnly() {
 		return nil
 	}
-	held := w.allocation(c.GetPod())
-	r := w.request(c.GetPod())
-	if held.GetPool() != c.pool {
-		held = nil
-	}
-	if r.GetPool() != c.pool {
-		r = nil
-	}
-	lacks := w.missingKeys(c.GetPod(), int(c.GetKeys()), held, r)
-	free := countFree(w.txn, c.pool, lacks)
-	if free >= lacks {
-		return nil
-	}
-	// Also count the keys that are expected to become free. Leave out those in the pod's own
-	// allocation, because missingKeys has already counted them.
-	_, own := dueKeysOf(w.txn, held)
-	if free+unclaimedDueKeys(w.txn, w.meta, c.pool, lacks+own)-own >= lacks {
+	lacks, free, isEnough := w.view().findKeys(w.meta, c.GetPod(), c.pool, int(c.GetKeys()))
+	if isEnough {
 		return nil
 	}
 	return refusePoolShort(c.GetPod().FullName(), plural(lacks, "key"), free)
 }
 
+// KeysWithoutDeposit returns n if a pod can get that many keys of a pool without a new deposit, now
+// or after a quarantine. Otherwise it returns how many are free or already the pod's.
+func (v *View) KeysWithoutDeposit(p *fsmpb.Pod, pool uint32, n int) int {
+	lacks, free, isEnough := v.findKeys(v.Meta(), p, pool, n)
+	if isEnough {
+		return n
+	}
+	return n - lacks + free
+}
+
+// HasOwnKeys reports whether a pod of this name holds keys of the pool, or was the last to hold
+// some that are free.
+func (v *View) HasOwnKeys(p *fsmpb.Pod, pool uint32) bool {
+	return v.keysHeldInPool(p, pool)+v.freeFormerKeys(p, pool) > 0
+}
+
+// findKeys returns how many of n keys a pod neither holds nor has reserved, and how many of those
+// are free. The result isEnough also counts the keys that are expected to become free (see
+// [dueKeys]).
+func (v *View) findKeys(meta *fsmpb.Meta, p *fsmpb.Pod, pool uint32, n int) (lacks, free int, isEnough bool) {
+	held := v.Allocation(p.GetNamespace(), p.GetName())
+	r := v.Request(p.GetNamespace(), p.GetName())
+	if held.GetPool() != pool {
+		held = nil
+	}
+	if r.GetPool() != pool {
+		r = nil
+	}
+	lacks = v.missingKeys(p, n, held, r)
+	free = countFree(v.txn, pool, lacks)
+	if free >= lacks {
+		return lacks, free, true
+	}
+	// Leave out the due keys in the pod's own allocation, because missingKeys has already counted
+	// them.
+	_, own := dueKeysOf(v.txn, held)
+	return lacks, free, free+unclaimedDueKeys(v.txn, meta, pool, lacks+own)-own >= lacks
+}
+
 // missingKeys returns how many more keys the pod needs to reach n. It subtracts the keys that are
 // held by this pod or by an earlier pod with the same name, and the keys that the pod's request
 // reserves.
-func (w keyTxn) missingKeys(p *fsmpb.Pod, n int, held *fsmpb.Allocation, r *fsmpb.Request) int {
+func (v *View) missingKeys(p *fsmpb.Pod, n int, held *fsmpb.Allocation, r *fsmpb.Request) int {
 	switch {
 	case r.GetPod().GetUid() == p.GetUid() && int(r.GetKeys()) >= n:
 		// The pod's pending request already asks for enough keys.
@@ -368,7 +391,7 @@ func (w keyTxn) missingKeys(p *fsmpb.Pod, n int, held *fsmpb.Allocation, r *fsmp
 		return n
 	}
 	for _, pubkey := range held.GetKeys() {
-		if by := w.key(pubkey).GetReservedBy(); by == "" || by == p.FullName() {
+		if by := v.Key(pubkey).GetReservedBy(); by == "" || by == p.FullName() {
 			n--
 		}
 	}

@@ -40,31 +40,112 @@ func (h *harness) releaseKeysOf(pod string) {
 	require.Equal(h, http.StatusNoContent, h.release("default", pod, h.fence(pod), "").Code)
 }
 
+// requireKeys asks for keys, and requires that the pod gets all but the unbought ones.
+func (h *harness) requireKeys(pod, uid string, asked int64, unbought int) []string {
+	h.Helper()
+	w := h.allocate(pod, uid, asked, "")
+	require.Equal(h, http.StatusOK, w.Code, w.Body)
+	a := read[wire.Allocation](h.T, w)
+	require.Equal(h, unbought, a.UnboughtKeys)
+	require.Len(h, a.Keys, int(asked)-a.LostKeys, "every client checks this")
+	require.Zero(h, h.node.View().Shortfall())
+	return a.Keys
+}
+
+func (h *harness) retireForcibly(key string) {
+	h.Helper()
+	w := h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/"+key+"/retire", `{"reason":"sold","force":true}`)
+	require.Equal(h, http.StatusOK, w.Code, w.Body)
+}
+
+// beforeIzar returns a cluster whose pod "running" has four keys, and the hold's clock.
+func beforeIzar(t *testing.T) (h *harness, keys []string, now *time.Time) {
+	t.Helper()
+	h = seeded(t)
+	h.node.RaiseFeatureLevel()
+	keys = h.assignKeys("running", "uid-1", 4).Keys
+	return h, keys, h.scheduleIzar()
+}
+
 func TestPodThatWaitsForIzarTakesNoKeysOfARestartingPod(t *testing.T) {
 	t.Parallel()
-	h := seeded(t)
-	h.node.RaiseFeatureLevel()
-	own := h.assignKeys("running", "uid-1", 2).Keys
-	now := h.scheduleIzar()
-	h.requireWaitsForIzar("large", 20)
-	h.requireWaitsForIzar("small", 1)
+	h, own, now := beforeIzar(t)
+	ask := func() {
+		h.requireWaitsForIzar("large", 20)
+		h.requireWaitsForIzar("small", 1)
+	}
 	applied := h.node.View().Meta().GetAppliedIndex()
-	h.requireWaitsForIzar("large", 20)
-	require.Equal(t, applied, h.node.View().Meta().GetAppliedIndex(), "repeating it writes nothing")
-
+	ask()
 	*now = now.Add(9 * time.Minute)
-	h.requireWaitsForIzar("small", 1)
-	h.releaseKeysOf("running")
-	h.requireWaitsForIzar("large", 20)
-	h.requireWaitsForIzar("small", 1)
-	w := h.allocate("running", "uid-2", 2, "")
-	require.Equal(t, http.StatusOK, w.Code, w.Body)
-	require.ElementsMatch(t, own, read[wire.Allocation](t, w).Keys)
+	ask()
+	require.Equal(t, applied, h.node.View().Meta().GetAppliedIndex(), "waiting writes nothing")
 
 	h.releaseKeysOf("running")
-	require.Equal(t, http.StatusOK, h.allocate("large", "uid-1", 1, "").Code, "a corrected request")
+	ask()
+	*now = now.Add(4 * time.Minute)
+	ask()
+	require.ElementsMatch(t, own, h.requireKeys("running", "uid-2", 4, 0))
+	ask()
+
+	h.releaseKeysOf("running")
+	ask()
 	*now = now.Add(5 * time.Minute)
-	require.Equal(t, http.StatusOK, h.allocate("small", "uid-1", 1, "").Code, "a key that no pod took back")
+	require.ElementsMatch(t, own, h.requireKeys("large", "uid-1", 20, 16), "keys that no pod took back")
+}
+
+func TestNoValidatorIsIdleBeforeIzar(t *testing.T) {
+	t.Parallel()
+	for name, play := range map[string]func(h *harness, keys []string, now *time.Time){
+		"a pod asks for more": func(h *harness, keys []string, _ *time.Time) {
+			require.ElementsMatch(h, keys, h.requireKeys("running", "uid-1", 5, 1))
+			h.releaseKeysOf("running")
+			require.ElementsMatch(h, keys, h.requireKeys("running", "uid-2", 5, 1))
+		},
+		"a pod asks for more before its predecessor is released": func(h *harness, keys []string, _ *time.Time) {
+			for range 2 {
+				require.Equal(h, http.StatusAccepted, h.allocate("running", "uid-2", 5, "").Code)
+				require.Len(h, h.node.View().Request("default", "running").GetReserved(), 4)
+			}
+			h.releaseKeysOf("running")
+			require.ElementsMatch(h, keys, h.requireKeys("running", "uid-2", 5, 1))
+		},
+		"a new pod takes a key of one that restarts": func(h *harness, keys []string, _ *time.Time) {
+			h.releaseKeysOf("running")
+			taken := h.requireKeys("new", "uid-1", 1, 0)
+			require.ElementsMatch(h, keys, append(taken, h.requireKeys("running", "uid-2", 4, 1)...))
+		},
+		"a successor asks before the release": func(h *harness, keys []string, now *time.Time) {
+			h.requireWaitsForIzar("renamed", 4)
+			*now = now.Add(time.Minute)
+			h.releaseKeysOf("running")
+			require.ElementsMatch(h, keys, h.requireKeys("renamed", "uid-1", 4, 0))
+		},
+		"a successor lacks a retired key": func(h *harness, keys []string, now *time.Time) {
+			h.retireForcibly(keys[0])
+			h.releaseKeysOf("running")
+			h.requireWaitsForIzar("renamed", 4)
+			*now = now.Add(5 * time.Minute)
+			require.ElementsMatch(h, keys[1:], h.requireKeys("renamed", "uid-1", 4, 1))
+		},
+		"a pod with a lost key asks for more": func(h *harness, keys []string, _ *time.Time) {
+			h.retireForcibly(keys[0])
+			h.releaseKeysOf("running")
+			require.ElementsMatch(h, keys[1:], h.requireKeys("running", "uid-2", 6, 2))
+			lost := h.node.View().LostKeysOf(&fsmpb.Pod{Namespace: "default", Name: "running"}, 0)
+			require.EqualValues(h, 1, lost.GetCount(), "the lost key is not bought later either")
+		},
+		"a pod with a lost key finds another one taken": func(h *harness, keys []string, _ *time.Time) {
+			h.retireForcibly(keys[0])
+			h.releaseKeysOf("running")
+			taken := h.requireKeys("new", "uid-1", 1, 0)
+			require.ElementsMatch(h, keys[1:], append(taken, h.requireKeys("running", "uid-2", 4, 2)...))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			play(beforeIzar(t))
+		})
+	}
 }
 
 func TestPodThatWaitsForIzarGetsNewKeysAtOnce(t *testing.T) {
@@ -85,8 +166,7 @@ func TestPodWithLostKeysRestartsBeforeIzar(t *testing.T) {
 	h.node.RaiseFeatureLevel()
 	keys := h.assignKeys("a", "uid-1", 3).Keys
 	h.scheduleIzar()
-	require.Equal(t, http.StatusOK,
-		h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/"+keys[0]+"/retire", `{"reason":"sold","force":true}`).Code)
+	h.retireForcibly(keys[0])
 	for _, uid := range []string{"uid-2", "uid-3"} {
 		h.releaseKeysOf("a")
 		w := h.allocate("a", uid, 3, "")

@@ -38,6 +38,13 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 			return httpserver.Answer{}, err
 		}
 	}
+	if view := c.Node().View(); s.holdsDeposits(view, body) {
+		available, admitted := s.cfg.Izar.Admit(view, body.izarRequest(view))
+		if !admitted {
+			return s.waitForIzar(view, body, available), nil
+		}
+		body.lowerTo(view, available)
+	}
 	poll := beginPoll(c, body, wait)
 	defer poll.slot.Leave()
 	return s.awaitKeys(c, body, poll)
@@ -59,9 +66,6 @@ func (s *Service) awaitKeys(c *httpserver.Call, body allocationBody, poll *alloc
 		if err := poll.admitAgain(); err != nil {
 			return httpserver.Answer{}, err
 		}
-		if s.holdsDeposits(view, body) && !s.cfg.Izar.Admit(view, body.izarRequest(view)) {
-			return s.waitForIzar(view, body), nil
-		}
 		if poll.isSuperseded() {
 			break
 		}
@@ -70,7 +74,7 @@ func (s *Service) awaitKeys(c *httpserver.Call, body allocationBody, poll *alloc
 		}
 		got, err := s.proposeAllocation(c, body)
 		if !s.cfg.PoolOnly && errors.Is(err, fsm.Refused(fsm.PoolShort)) {
-			return s.waitForIzar(c.Node().View(), body), nil
+			return s.waitForIzar(c.Node().View(), body, 0), nil
 		}
 		if err != nil {
 			return httpserver.Answer{}, err
@@ -136,7 +140,8 @@ func (s *Service) answerGranted(c *httpserver.Call, body allocationBody, got fsm
 	view := c.Node().View()
 	a := got.Allocation
 	granted := new(allocationOf(view, a))
-	granted.LostKeys = int(got.Lost)
+	granted.LostKeys = int(got.Lost) + body.unbought
+	granted.UnboughtKeys = body.unbought
 	listLostKeysToo(view, body, granted)
 	if body.SlashingProtection {
 		granted.SlashingProtection = s.watermarks(c.Context(), view, a)

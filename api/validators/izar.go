@@ -31,14 +31,28 @@ func (b *allocationBody) izarRequest(view *fsm.View) izar.Request {
 	return izar.Request{Pod: b.pod(), Pool: view.Pool(b.Pool).GetId(), Keys: b.keysToGet(view)}
 }
 
+// lowerTo lowers the request until the pod gets no more than this many keys. It keeps the lost keys
+// in the request, because a request for fewer would use up their count.
+func (b *allocationBody) lowerTo(view *fsm.View, keys int) {
+	for surplus := b.keysToGet(view) - keys; surplus > 0; surplus = b.keysToGet(view) - keys {
+		b.Keys -= int64(surplus)
+		b.unbought += surplus
+	}
+}
+
 // waitForIzar answers 202 to a pod that needs a deposit. Its request is not stored.
-func (s *Service) waitForIzar(view *fsm.View, body allocationBody) httpserver.Answer {
+func (s *Service) waitForIzar(view *fsm.View, body allocationBody, available int) httpserver.Answer {
 	r := body.izarRequest(view)
+	pool := view.PoolName(r.Pool)
+	supply := fmt.Sprintf("pool %s has no free key for the pod: import some, and confirm that they have stopped", pool)
+	if available > 0 {
+		supply = fmt.Sprintf("pool %s has %d of the pod's %s, which it gets in five minutes unless another pod "+
+			"takes them", pool, available, format.Plural(r.Keys, "key"))
+	}
 	return waitForKeystores(view, body, wire.Reason{
-		Code:  string(waiting.BeforeIzar),
-		Since: s.cfg.Izar.Add(r).UTC(),
-		Detail: fmt.Sprintf("pool %s cannot spare %s: ask for fewer, or import keys; none are bought, because %s",
-			view.PoolName(r.Pool), format.Plural(r.Keys, "key"), izar.Explanation),
+		Code:   string(waiting.BeforeIzar),
+		Since:  s.cfg.Izar.Add(r).UTC(),
+		Detail: supply + "; none are bought, because " + izar.Explanation,
 	})
 }
 

@@ -32,6 +32,8 @@ type allocationBody struct {
 	poolOnly bool
 	// countsKeys is set if the caller matches [countsKeys].
 	countsKeys bool
+	// unbought is the number by which Keys was lowered, because deposits wait for the Izar fork.
+	unbought int
 }
 
 // keysToGet returns the number of keys that the pod asks for, less those that it has lost.

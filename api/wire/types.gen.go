@@ -1813,7 +1813,7 @@ type Allocation struct {
 	// LeaseEndsInMs Cluster time until the holder's lease expires, in milliseconds; absent without a lease.
 	LeaseEndsInMs int64 `json:"leaseEndsInMs,omitempty,omitzero"`
 
-	// LostKeys Only in the answer to a request for keys: the lost keys that were subtracted from it.
+	// LostKeys Only in the answer to a request for keys: the lost keys that were subtracted from it, and `unboughtKeys`.
 	LostKeys  int    `json:"lostKeys,omitempty,omitzero"`
 	Namespace string `json:"namespace"`
 
@@ -1857,6 +1857,9 @@ type Allocation struct {
 
 	// State `resting` means that the keys are quarantined.
 	State AllocationState `json:"state"`
+
+	// UnboughtKeys Only in the answer to a request for keys: the keys that were subtracted from it, because their deposits wait for the Izar fork.
+	UnboughtKeys int `json:"unboughtKeys,omitempty,omitzero"`
 }
 
 // AllocationRequest Only a pod can omit its name and UID.

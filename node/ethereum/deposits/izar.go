@@ -60,16 +60,23 @@ func needsDeposit(view *fsm.View, r *fsmpb.Request) bool {
 // reason, because it lasts for weeks and would hide every fault of signed transactions.
 func (it *depositIteration) reportIzar() {
 	const maxNamed = 3
-	pods := it.cfg.Izar.Waiting()
-	if len(pods) > maxNamed {
-		pods = append(pods[:maxNamed], fmt.Sprintf("and %d more", len(pods)-maxNamed))
+	names := it.cfg.Izar.Waiting()
+	if !it.cfg.Izar.Applies() {
+		return
 	}
-	switch {
-	case !it.cfg.Izar.Applies():
-	case len(pods) > 0:
+	view := it.session.View()
+	named := make(map[uint32]bool)
+	for d := range view.ToSign() {
+		if pool := fsm.PoolID(view.Key(d.GetPubkey())); !named[pool] {
+			named[pool] = true
+			names = append(names, "pool "+view.PoolName(pool))
+		}
+	}
+	if len(names) > maxNamed {
+		names = append(names[:maxNamed], fmt.Sprintf("and %d more", len(names)-maxNamed))
+	}
+	if len(names) > 0 {
 		it.addReason(waiting.For(waiting.BeforeIzar, "no keys are bought for %s, because %s",
-			strings.Join(pods, ", "), izar.Explanation))
-	case hasAny(it.session.View().ToSign()):
-		it.addReason(waiting.For(waiting.BeforeIzar, "no keys are bought, because %s", izar.Explanation))
+			strings.Join(names, ", "), izar.Explanation))
 	}
 }

@@ -56,6 +56,7 @@ func TestSharedPoolWaitsForIzar(t *testing.T) {
 	s.putPool("team", &fsmpb.PoolSettings{Copies: 1, SharedKeys: 1})
 	s.runUntilStable(s.controller(), s.Begin())
 	require.Equal(t, string(waiting.BeforeIzar), s.Status())
+	require.Contains(t, s.Detail(), "for pool team,")
 	require.Zero(t, s.Count())
 }
 

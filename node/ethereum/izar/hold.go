@@ -3,7 +3,11 @@
 // This wait lasts for weeks, so no request that needs a deposit may stay in the replicated state.
 // There it would reserve every key that becomes free, such as those of a pod that restarts, and
 // those validators would not run. Instead the pod repeats its request, and the leader remembers it
-// in a [Hold]. Losing that memory is harmless: the pod's next request is held again.
+// in a [Hold].
+//
+// No validator may stay idle because another cannot be bought. So a pod that cannot get all keys
+// starts with those that there are. Whichever pod takes a key, and also if the leader forgets its
+// hold, that key runs.
 package izar
 
 import (
@@ -26,7 +30,7 @@ const (
 	reportedFor = time.Minute
 	// rememberedFor exceeds the five minutes after which Kubernetes restarts a failed container.
 	rememberedFor = 10 * time.Minute
-	// returnTime is how long a waiting pod leaves released keys to the pods that had them.
+	// returnTime is how long a pod may take to stop or to restart.
 	returnTime = 5 * time.Minute
 )
 
@@ -52,8 +56,9 @@ type waitingPod struct {
 	keys  int
 	since time.Time
 	asked time.Time
-	// lackedKeys is when the pool last had too few free keys for the pod.
-	lackedKeys time.Time
+	// available is how many keys the pod could have had since availableSince.
+	available      int
+	availableSince time.Time
 }
 
 // NewHold returns a hold that applies while the function returns true. That function must not
@@ -69,14 +74,18 @@ func (h *Hold) Applies() bool { return h != nil && h.applies() }
 func (h *Hold) Add(r Request) (since time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	return h.add(r).since
+}
+
+func (h *Hold) add(r Request) *waitingPod {
 	now := h.now()
 	p := h.find(r)
 	if p == nil {
-		p = &waitingPod{pool: r.Pool, keys: r.Keys, since: now, lackedKeys: now}
+		p = &waitingPod{pool: r.Pool, keys: r.Keys, since: now, availableSince: now}
 		h.pods[r.Pod.FullName()] = p
 	}
 	p.asked = now
-	return p.since
+	return p
 }
 
 // find returns nil unless the pod waits with this same request.
@@ -88,30 +97,32 @@ func (h *Hold) find(r Request) *waitingPod {
 	return p
 }
 
-// Admit reports whether a request may go to the state machine, and if so, forgets the pod. A new
-// request always may. One that already waits needs enough free keys. Those that other pods have
-// released count only after [returnTime], because the pod would otherwise take them in every
-// rollout, and their pods could buy no others.
-func (h *Hold) Admit(view *fsm.View, r Request) bool {
-	h.mu.Lock()
-	p := h.find(r)
-	h.mu.Unlock()
-	var keys supply
-	if p != nil {
-		keys = supplyOf(view, r)
-	}
+// Admit returns how many of a request's keys need no deposit, and whether the pod gets these now.
+// If not, the pod waits.
+//
+//   - A pod with keys of its own never waits.
+//   - A new pod gets all its keys as soon as there are enough, because in a rollout it takes over
+//     those of a pod with another name.
+//   - Otherwise the keys must have been available for [returnTime]. A new pod's predecessor may be
+//     about to release more. A pod that has waited longer is no successor, and would take the keys
+//     of each pod that restarts.
+func (h *Hold) Admit(view *fsm.View, r Request) (available int, admitted bool) {
+	available = view.KeysWithoutDeposit(r.Pod, r.Pool, r.Keys)
+	hasOwnKeys := available > 0 && view.HasOwnKeys(r.Pod, r.Pool)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	switch {
-	case p == nil, keys.own+keys.unused >= r.Keys:
-	case keys.own+keys.unused+keys.released < r.Keys:
-		p.lackedKeys = h.now()
-		return false
-	case h.now().Sub(p.lackedKeys) < returnTime:
-		return false
+	p := h.add(r)
+	if p.available != available {
+		p.available = available
+		p.availableSince = p.asked
 	}
-	delete(h.pods, r.Pod.FullName())
-	return true
+	isNew := p.asked.Sub(p.since) < returnTime
+	areLeftOver := available > 0 && p.asked.Sub(p.availableSince) >= returnTime
+	admitted = hasOwnKeys || (isNew && available == r.Keys) || areLeftOver || r.Keys == 0
+	if admitted {
+		delete(h.pods, r.Pod.FullName())
+	}
+	return available, admitted
 }
 
 // Waiting returns the sorted names of the pods that wait. It forgets those that have stopped
@@ -131,39 +142,4 @@ func (h *Hold) Waiting() (pods []string) {
 	}
 	slices.Sort(pods)
 	return pods
-}
-
-// supply counts the keys that a pod can have without a deposit.
-type supply struct {
-	// own are held by a pod of this name, or are free and were last held by one.
-	own int
-	// unused are free, and had no pod.
-	unused int
-	// released are free, and were last held by another pod.
-	released int
-}
-
-// supplyOf visits all keys, unless none is free.
-func supplyOf(view *fsm.View, r Request) (s supply) {
-	name := r.Pod.FullName()
-	if a := view.Allocation(r.Pod.GetNamespace(), r.Pod.GetName()); a.GetPool() == r.Pool {
-		s.own = len(a.GetKeys())
-	}
-	const free = int(fsmpb.KeyState_KEY_STATE_FREE)
-	if counts := view.Meta().GetKeyCounts(); len(counts) <= free || counts[free] == 0 {
-		return s
-	}
-	for k := range view.Keys(nil) {
-		isFree := k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && fsm.PoolID(k) == r.Pool
-		switch {
-		case !isFree, k.GetReservedBy() != "" && k.GetReservedBy() != name:
-		case k.GetFormerHolder() == name, k.GetReservedBy() == name:
-			s.own++
-		case k.GetFormerHolder() == "":
-			s.unused++
-		default:
-			s.released++
-		}
-	}
-	return s
 }

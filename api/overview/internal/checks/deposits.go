@@ -71,7 +71,7 @@ var depositAdvice = map[waiting.Code]struct {
 		action: "Point --execution-rpc at the original chain. If that no longer exists, create a new cluster.",
 	},
 	waiting.BeforeIzar: {
-		action: "Ask for fewer keys, or import some. To accept the risk, set --deposits-before-izar on the servers.",
+		action: "Import keys, or order fewer. To accept the risk, set --deposits-before-izar on the servers.",
 	},
 	waiting.IndexingEvents: {grace: time.Hour},
 	waiting.SearchingSeed:  {grace: time.Hour},

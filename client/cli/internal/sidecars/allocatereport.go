@@ -50,9 +50,13 @@ func (f *allocateFlags) reportDeposits(m *kit.Meter) {
 }
 
 func reportLostKeys(cmd *cobra.Command, a wire.Allocation) {
-	if a.LostKeys > 0 {
-		lost := wire.LostKeys{Namespace: a.Namespace, Pod: a.Pod, Pool: kit.PoolName(a.Pool), Count: a.LostKeys}
+	if count := a.LostKeys - a.UnboughtKeys; count > 0 {
+		lost := wire.LostKeys{Namespace: a.Namespace, Pod: a.Pod, Pool: kit.PoolName(a.Pool), Count: count}
 		kit.Warn(cmd, pods.LostKeysText(lost))
+	}
+	if a.UnboughtKeys > 0 {
+		kit.Warn(cmd, format.Plural(a.UnboughtKeys, "key")+" subtracted from --keys, because the servers buy none "+
+			"before the Izar fork; to get more, import keys or set --deposits-before-izar, and restart the pod")
 	}
 }
 
