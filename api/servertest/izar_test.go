@@ -114,6 +114,18 @@ func TestNoValidatorIsIdleBeforeIzar(t *testing.T) {
 			taken := h.requireKeys("new", "uid-1", 1, 0)
 			require.ElementsMatch(h, keys, append(taken, h.requireKeys("running", "uid-2", 4, 1)...))
 		},
+		"a pod asks for an imported key that is in quarantine": func(h *harness, _ []string, _ *time.Time) {
+			imported := pubkeys(9, 1)[0]
+			h.node.Must(fsmpb.NewCommand(&fsmpb.ImportKeys{
+				Keys: []*fsmpb.ImportedKey{{Pubkey: imported, Sealed: []byte{0, 0, 0, 1, 1}}},
+			}))
+			h.node.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
+				Pubkey: imported, Fence: h.node.View().Key(imported).GetFence(),
+				Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR}, CheckChain: true,
+			}))
+			require.Equal(h, http.StatusAccepted, h.allocate("running", "uid-1", 5, "").Code)
+			require.NotNil(h, h.node.View().Request("default", "running"), "no later restart is needed to run it")
+		},
 		"a successor asks before the release": func(h *harness, keys []string, now *time.Time) {
 			h.requireWaitsForIzar("renamed", 4)
 			*now = now.Add(time.Minute)

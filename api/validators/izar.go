@@ -44,7 +44,8 @@ func (b *allocationBody) lowerTo(view *fsm.View, keys int) {
 func (s *Service) waitForIzar(view *fsm.View, body allocationBody, available int) httpserver.Answer {
 	r := body.izarRequest(view)
 	pool := view.PoolName(r.Pool)
-	supply := fmt.Sprintf("pool %s has no free key for the pod: import some, and confirm that they have stopped", pool)
+	supply := fmt.Sprintf("pool %s has no free key for the pod; imported keys become free after "+
+		"keysteward keys confirm-stopped and their quarantine", pool)
 	if available > 0 {
 		supply = fmt.Sprintf("pool %s has %d of the pod's %s, which it gets in five minutes unless another pod "+
 			"takes them", pool, available, format.Plural(r.Keys, "key"))
