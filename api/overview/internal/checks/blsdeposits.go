@@ -2,7 +2,6 @@ package checks
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
@@ -25,10 +24,7 @@ var blsCredentials = Check{Kinds: []*Kind{BLSDeposits}, Find: blsDepositItems}
 // burn such deposits. A custom network may never get that fork, so on a custom network the item
 // appears only if there is evidence of a coming fork.
 func blsDepositItems(f *facts.Facts) []Item {
-	upToGloas := beaconapi.KnownForks[:slices.Index(beaconapi.KnownForks, beaconapi.Gloas)+1]
-	followsGloas := func(fork watcher.Fork) bool {
-		return fork.Name != "" && !slices.Contains(upToGloas, strings.ToUpper(fork.Name))
-	}
+	followsGloas := func(fork watcher.Fork) bool { return beaconapi.FollowsGloas(fork.Name) }
 	held := waiting.Code(f.View.DepositStatus().GetCode()) == waiting.BLSCredentials
 	forkExpected := held || slices.ContainsFunc(f.Outlook.Forks(), followsGloas)
 	atRisk := forkExpected || slices.Contains(validator.NetworkNames(), f.Network)

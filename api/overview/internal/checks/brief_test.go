@@ -34,7 +34,7 @@ func TestForkItemNamesOnlyTheCallersOwnPods(t *testing.T) {
 		{Namespace: "ns", Pod: "theirs", Pool: "acme", GloasEpoch: new(uint64(7)), NeedsBuilders: true},
 	}})
 	f.Gloas = watcher.Fork{Name: "Gloas", Epoch: 110, At: f.At.Add(10 * f.Epoch)}
-	it := onlyItemOf(t, &gloasReadiness, f)
+	it := onlyItemOf(t, &forkReadiness, f)
 	text := it.ToWire(c.ViewerOfPool(t, "lido")).Text
 	require.Contains(t, text, "ns/mine")
 	require.NotRegexp(t, "theirs|acme", text)

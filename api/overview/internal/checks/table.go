@@ -65,7 +65,7 @@ var table = []*Check{
 	&beaconNodes,
 	&unreadableDuties,
 	&chainOutlook,
-	&gloasReadiness,
+	&forkReadiness,
 	&chainStandstill,
 	&otherGenesis,
 	&waitingSources,

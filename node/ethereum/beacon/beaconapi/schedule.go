@@ -16,6 +16,8 @@ var KnownForks = []string{"GENESIS", "ALTAIR", "BELLATRIX", "CAPELLA", "DENEB", 
 const (
 	Gloas = "GLOAS"
 	Heze  = "HEZE"
+	// Izar ends BLS validators, and is not among the [KnownForks].
+	Izar = "IZAR"
 )
 
 // Schedule is the configuration of a chain: its forks, and the constants that each of them changes.
@@ -187,12 +189,17 @@ func (s *Schedule) SlotMs(epoch uint64) uint64 {
 	return cmp.Or(1000*s.Value("SECONDS_PER_SLOT", epoch), ms)
 }
 
-// ForkAfterGloas returns the first past or scheduled fork that is not Gloas or one of its
+// FollowsGloas reports whether a fork, named in upper or lower case, is neither Gloas nor one of its
 // predecessors.
-func (s *Schedule) ForkAfterGloas() (fork ScheduledFork, exists bool) {
+func FollowsGloas(fork string) bool {
 	upToGloas := KnownForks[:slices.Index(KnownForks, Gloas)+1]
+	return fork != "" && !slices.Contains(upToGloas, strings.ToUpper(fork))
+}
+
+// ForkAfterGloas returns the first past or scheduled fork that follows Gloas.
+func (s *Schedule) ForkAfterGloas() (fork ScheduledFork, exists bool) {
 	for _, f := range s.Forks {
-		if !slices.Contains(upToGloas, f.name) {
+		if FollowsGloas(f.name) {
 			return f, true
 		}
 	}

@@ -81,14 +81,20 @@ func (w *Watcher) readSchedules(
 	return list
 }
 
-// UnknownForks returns the forks that this version does not know and that begin no later than
-// until, according to any beacon node's schedule.
-func (o Outlook) UnknownForks(until time.Time) (unknown []Fork) {
+// Forks returns the current and the scheduled forks, as far as the outlook has them. It includes
+// every fork that this version does not know, however far away it is, and can repeat a fork.
+func (o Outlook) Forks() []Fork {
 	all := slices.Concat([]Fork{o.Fork}, o.Scheduled)
 	for _, n := range o.Nodes {
 		all = append(all, n.Unknown...)
 	}
-	for _, f := range all {
+	return all
+}
+
+// UnknownForks returns the forks that this version does not know and that begin no later than
+// until, according to any beacon node's schedule.
+func (o Outlook) UnknownForks(until time.Time) (unknown []Fork) {
+	for _, f := range o.Forks() {
 		listed := slices.ContainsFunc(unknown, func(other Fork) bool { return other.Name == f.Name })
 		if f.Name != "" && !f.IsKnown() && !f.At.After(until) && !listed {
 			unknown = append(unknown, f)
@@ -120,4 +126,12 @@ func (w *Watcher) CheckForks(now time.Time) ForkCheck {
 		check.Unknown = append(check.Unknown, f.Name)
 	}
 	return check
+}
+
+// SchedulesIzar reports whether any beacon node had a date for the Izar fork when it last answered.
+// It sends no request. [Watcher.CheckForks] says whether one has ever answered.
+func (w *Watcher) SchedulesIzar() bool {
+	s := w.Summary()
+	isIzar := func(f Fork) bool { return strings.EqualFold(f.Name, beaconapi.Izar) }
+	return s != nil && slices.ContainsFunc(s.Outlook.Forks(), isIzar)
 }

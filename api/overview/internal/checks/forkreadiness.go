@@ -52,7 +52,7 @@ func (c *forkCause) visibleTo(caller *access.Caller) forkCause {
 	return part
 }
 
-var gloasReadiness = Check{Kinds: []*Kind{ForkUnprepared}, Find: forkItems}
+var forkReadiness = Check{Kinds: []*Kind{ForkUnprepared}, Find: forkItems}
 
 // forkItems returns one item for each fork, which lists everything that the fork would break.
 func forkItems(f *facts.Facts) (items []Item) {

@@ -18,7 +18,7 @@ func TestHezeIsCheckedUnderALeaderThatDoesNotKnowIt(t *testing.T) {
 		{Host: "updated", Read: true, Unknown: []watcher.Fork{heze}},
 		{Host: "outdated", Read: true},
 	}
-	it := onlyItemOf(t, &gloasReadiness, f)
+	it := onlyItemOf(t, &forkReadiness, f)
 	require.Equal(t, "Validators are not ready for Heze", it.Title)
 	require.Contains(t, it.Text, "date for the fork: outdated. ")
 }
