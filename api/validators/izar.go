@@ -31,8 +31,9 @@ func (b *allocationBody) izarRequest(view *fsm.View) izar.Request {
 	return izar.Request{Pod: b.pod(), Pool: view.Pool(b.Pool).GetId(), Keys: b.keysToGet(view)}
 }
 
-// lowerTo lowers the request until the pod gets no more than this many keys. It keeps the lost keys
-// in the request, because a request for fewer would use up their count.
+// lowerTo lowers the request until the pod gets no more than this many keys. It leaves the lost
+// keys in the request if it can, because a lower request uses up their count. That is impossible if
+// the pod gets fewer keys than it had left.
 func (b *allocationBody) lowerTo(view *fsm.View, keys int) {
 	for surplus := b.keysToGet(view) - keys; surplus > 0; surplus = b.keysToGet(view) - keys {
 		b.Keys -= int64(surplus)

@@ -60,10 +60,10 @@ func needsDeposit(view *fsm.View, r *fsmpb.Request) bool {
 // reason, because it lasts for weeks and would hide every fault of signed transactions.
 func (it *depositIteration) reportIzar() {
 	const maxNamed = 3
-	names := it.cfg.Izar.Waiting()
 	if !it.cfg.Izar.Applies() {
 		return
 	}
+	names := it.cfg.Izar.Waiting()
 	view := it.session.View()
 	named := make(map[uint32]bool)
 	for d := range view.ToSign() {

@@ -5,9 +5,9 @@
 // those validators would not run. Instead the pod repeats its request, and the leader remembers it
 // in a [Hold].
 //
-// No validator may stay idle because another cannot be bought. So a pod that cannot get all keys
-// starts with those that there are. Whichever pod takes a key, and also if the leader forgets its
-// hold, that key runs.
+// No validator may stay idle because another cannot be bought. So a pod that cannot get all its keys
+// starts with fewer. A new leader has an empty Hold, which can change which pod gets a key, but not
+// whether that key is used.
 package izar
 
 import (
@@ -97,10 +97,10 @@ func (h *Hold) find(r Request) *waitingPod {
 	return p
 }
 
-// Admit returns how many of a request's keys need no deposit, and whether the pod gets these now.
-// If not, the pod waits.
+// Admit returns how many of a request's keys need no deposit, and whether the pod may now ask the
+// state machine for them. If not, the pod waits in the hold.
 //
-//   - A pod with keys of its own never waits.
+//   - A pod with keys of its own is admitted at once.
 //   - A new pod gets all its keys as soon as there are enough, because in a rollout it takes over
 //     those of a pod with another name.
 //   - Otherwise the keys must have been available for [returnTime]. A new pod's predecessor may be
@@ -128,9 +128,6 @@ func (h *Hold) Admit(view *fsm.View, r Request) (available int, admitted bool) {
 // Waiting returns the sorted names of the pods that wait. It forgets those that have stopped
 // asking.
 func (h *Hold) Waiting() (pods []string) {
-	if h == nil {
-		return nil
-	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	now := h.now()

@@ -19,7 +19,7 @@ import (
 //
 // A payload may also name an address that was allowed in the last [watcher.SettlingEpochs]. Its
 // proposer has announced that address for the slot, and cannot take the announcement back. The
-// signed block commits to the payload, so a refusal would give the fees to nobody.
+// signed block commits to the payload, so a refusal would only lose the fees.
 func (c Chain) refuseFeeRecipient(
 	view *fsm.View, pubkey validator.PublicKey, m *message.Message, now time.Time,
 ) *fsm.Refusal {

@@ -55,7 +55,7 @@ func TestRequestsOfAFailedProposalOutlastAllOthers(t *testing.T) {
 		log := s.Proposals(&chain)
 		require.Equal(t, []ProposalRequest{refused, late}, log.Requests[:2])
 		require.LessOrEqual(t, len(log.Requests), 2+2*perEpoch)
-		require.Zero(t, log.Since, "the log still shows for which payloads nobody has asked")
+		require.Zero(t, log.Since, "the log is still complete")
 	}
 
 	for slot := range uint64(2 * maxProposalRequests) {
