@@ -126,6 +126,13 @@ func TestNoValidatorIsIdleBeforeIzar(t *testing.T) {
 			require.Equal(h, http.StatusAccepted, h.allocate("running", "uid-1", 5, "").Code)
 			require.NotNil(h, h.node.View().Request("default", "running"), "no later restart is needed to run it")
 		},
+		"a command line of 0.11.0 takes no keys that it would reject": func(h *harness, keys []string, _ *time.Time) {
+			h.releaseKeysOf("running")
+			w := h.post(remoteRequest("running", "uid-2", 5), "", header("User-Agent", "keysteward/0.11.0"))
+			require.Equal(h, http.StatusAccepted, w.Code, w.Body)
+			require.Contains(h, read[wire.PendingAllocation](h.T, w).Reason.Detail, "upgrade it, or set --keys 4")
+			require.ElementsMatch(h, keys, h.requireKeys("other", "uid-1", 4, 0))
+		},
 		"a successor asks before the release": func(h *harness, keys []string, now *time.Time) {
 			h.requireWaitsForIzar("renamed", 4)
 			*now = now.Add(time.Minute)

@@ -31,6 +31,11 @@ func (b *allocationBody) izarRequest(view *fsm.View) izar.Request {
 	return izar.Request{Pod: b.pod(), Pool: view.Pool(b.Pool).GetId(), Keys: b.keysToGet(view)}
 }
 
+// rejects reports whether the caller would reject an answer with this many keys.
+func (b *allocationBody) rejects(view *fsm.View, keys int) bool {
+	return b.countsKeys && keys < b.keysToGet(view)
+}
+
 // lowerTo lowers the request until the pod gets no more than this many keys. It leaves the lost
 // keys in the request if it can, because a lower request uses up their count. That is impossible if
 // the pod gets fewer keys than it had left.
@@ -45,11 +50,16 @@ func (b *allocationBody) lowerTo(view *fsm.View, keys int) {
 func (s *Service) waitForIzar(view *fsm.View, body allocationBody, available int) httpserver.Answer {
 	r := body.izarRequest(view)
 	pool := view.PoolName(r.Pool)
-	supply := fmt.Sprintf("pool %s has no free key for the pod; imported keys become free after "+
-		"keysteward keys confirm-stopped and their quarantine", pool)
-	if available > 0 {
-		supply = fmt.Sprintf("pool %s has %d of the pod's %s, which it gets in five minutes unless another pod "+
-			"takes them", pool, available, format.Plural(r.Keys, "key"))
+	supply := fmt.Sprintf("pool %s has %d of the pod's %s", pool, available, format.Plural(r.Keys, "key"))
+	switch {
+	case available == 0:
+		supply = fmt.Sprintf("pool %s has no free key for the pod; imported keys become free after "+
+			"keysteward keys confirm-stopped and their quarantine", pool)
+	case body.rejects(view, available):
+		supply += fmt.Sprintf(", and this version of the command accepts no fewer: upgrade it, or set --keys %d",
+			available)
+	default:
+		supply += ", which it gets in five minutes unless another pod takes them"
 	}
 	return waitForKeystores(view, body, wire.Reason{
 		Code:   string(waiting.BeforeIzar),
