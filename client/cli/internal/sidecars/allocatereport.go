@@ -56,7 +56,7 @@ func reportLostKeys(cmd *cobra.Command, a wire.Allocation) {
 	}
 	if a.UnboughtKeys > 0 {
 		kit.Warn(cmd, format.Plural(a.UnboughtKeys, "key")+" subtracted from --keys, because the servers buy none "+
-			"before the Izar fork; restart the pod once more keys are free, or the servers have --deposits-before-izar")
+			"before the Izar fork; restart the pod when more keys are free, or the servers have --deposits-before-izar")
 	}
 }
 
