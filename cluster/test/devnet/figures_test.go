@@ -89,6 +89,7 @@ func (f *figures) loseBeaconNode() {
 		Attested: a.Attested - b.Attested, MissedAttestations: a.MissedAttestations - b.MissedAttestations,
 		Proposed: a.Proposed - b.Proposed, MissedProposals: a.MissedProposals - b.MissedProposals,
 		SyncMessages: a.SyncMessages - b.SyncMessages, MissedSyncMessages: a.MissedSyncMessages - b.MissedSyncMessages,
+		LostPayloads: a.LostPayloads - b.LostPayloads,
 	}
 	assert.Equal(f, f.onChain(uint64(before.Epoch)+1, uint64(after.Epoch)), added)
 	f.logStatus(f.T)
