@@ -167,6 +167,25 @@ func TestNoValidatorIsIdleBeforeIzar(t *testing.T) {
 	}
 }
 
+func TestPodThatNeedsAllKeysTakesNoneOfARestartingPod(t *testing.T) {
+	t.Parallel()
+	h, _, now := beforeIzar(t)
+	ask := func() {
+		w := h.post(remoteRequest("old", "uid-1", 4), "", header("User-Agent", "keysteward/0.11.0"))
+		require.Equal(t, http.StatusAccepted, w.Code, w.Body)
+	}
+	h.releaseKeysOf("running")
+	own := h.requireKeys("running", "uid-2", 3, 0)
+	for range 3 {
+		ask()
+		*now = now.Add(5 * time.Minute)
+	}
+	ask()
+	h.releaseKeysOf("running")
+	ask()
+	require.ElementsMatch(t, own, h.requireKeys("running", "uid-3", 3, 0))
+}
+
 func TestPodThatWaitsForIzarGetsNewKeysAtOnce(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)

@@ -40,7 +40,7 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 	}
 	if view := c.Node().View(); s.holdsDeposits(view, body) {
 		available, admitted := s.cfg.Izar.Admit(view, body.izarRequest(view))
-		if !admitted || body.rejects(view, available) {
+		if !admitted {
 			return s.waitForIzar(view, body, available), nil
 		}
 		body.lowerTo(view, available)

@@ -28,12 +28,9 @@ func (s *Service) forbidsDeposits(view *fsm.View, body allocationBody) bool {
 }
 
 func (b *allocationBody) izarRequest(view *fsm.View) izar.Request {
-	return izar.Request{Pod: b.pod(), Pool: view.Pool(b.Pool).GetId(), Keys: b.keysToGet(view)}
-}
-
-// rejects reports whether the caller would reject an answer with this many keys.
-func (b *allocationBody) rejects(view *fsm.View, keys int) bool {
-	return b.countsKeys && keys < b.keysToGet(view)
+	return izar.Request{
+		Pod: b.pod(), Pool: view.Pool(b.Pool).GetId(), Keys: b.keysToGet(view), NeedsAll: b.countsKeys,
+	}
 }
 
 // lowerTo lowers the request until the pod gets no more than this many keys. It leaves the lost
@@ -55,7 +52,7 @@ func (s *Service) waitForIzar(view *fsm.View, body allocationBody, available int
 	case available == 0:
 		supply = fmt.Sprintf("pool %s has no free key for the pod; imported keys become free after "+
 			"keysteward keys confirm-stopped and their quarantine", pool)
-	case body.rejects(view, available):
+	case r.NeedsAll && available < r.Keys:
 		supply += fmt.Sprintf(", and this version of the command accepts no fewer: upgrade it, or set --keys %d",
 			available)
 	default:

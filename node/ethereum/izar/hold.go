@@ -49,6 +49,8 @@ type Request struct {
 	Pod  *fsmpb.Pod
 	Pool uint32
 	Keys int
+	// NeedsAll is set if the pod's client rejects an answer with fewer keys.
+	NeedsAll bool
 }
 
 type waitingPod struct {
@@ -100,7 +102,8 @@ func (h *Hold) find(r Request) *waitingPod {
 // Admit returns how many of a request's keys need no deposit, and whether the pod may now ask the
 // state machine for them. If not, the pod waits in the hold.
 //
-//   - A pod with keys of its own is admitted at once.
+//   - A pod that needs all its keys waits while there are too few.
+//   - Any other pod with keys of its own is admitted at once.
 //   - A new pod gets all its keys as soon as there are enough, because in a rollout it takes over
 //     those of a pod with another name.
 //   - Otherwise the keys must have been available for [returnTime]. A new pod's predecessor may be
@@ -115,6 +118,9 @@ func (h *Hold) Admit(view *fsm.View, r Request) (available int, admitted bool) {
 	if p.available != available {
 		p.available = available
 		p.availableSince = p.asked
+	}
+	if r.NeedsAll && available < r.Keys {
+		return available, false
 	}
 	isNew := p.asked.Sub(p.since) < returnTime
 	areLeftOver := available > 0 && p.asked.Sub(p.availableSince) >= returnTime
