@@ -67,9 +67,12 @@ const (
 	// DefaultsLevel makes the cluster pay only for what is still wanted, and limits what one
 	// mistake can end.
 	DefaultsLevel = 14
+	// ReturnLevel gives a pod that returns the keys that it had last, and lets a lost key forbid
+	// only a purchase.
+	ReturnLevel = 15
 
 	// FeatureLevel is the highest level that this program supports.
-	FeatureLevel = DefaultsLevel
+	FeatureLevel = ReturnLevel
 )
 
 // FeatureRefused means that the cluster's feature level is too low for the command.
