@@ -9542,9 +9542,12 @@ type DisputedPool struct {
 	// The discarded state had deleted the pool.
 	Deleted bool `protobuf:"varint,3,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	// It is unknown which version the operator chose last.
-	Unordered     bool `protobuf:"varint,4,opt,name=unordered,proto3" json:"unordered,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Unordered bool `protobuf:"varint,4,opt,name=unordered,proto3" json:"unordered,omitempty"`
+	// An operator has chosen the pool's present fee recipient by confirming the restore. The rest of
+	// the dispute is still open. It is set from ReturnLevel on.
+	FeeRecipientChosen bool `protobuf:"varint,5,opt,name=fee_recipient_chosen,json=feeRecipientChosen,proto3" json:"fee_recipient_chosen,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *DisputedPool) Reset() {
@@ -9601,6 +9604,13 @@ func (x *DisputedPool) GetDeleted() bool {
 func (x *DisputedPool) GetUnordered() bool {
 	if x != nil {
 		return x.Unordered
+	}
+	return false
+}
+
+func (x *DisputedPool) GetFeeRecipientChosen() bool {
+	if x != nil {
+		return x.FeeRecipientChosen
 	}
 	return false
 }
@@ -19228,12 +19238,13 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"addedTerms\x120\n" +
 	"\x14keystores_allowed_by\x18\b \x01(\tR\x12keystoresAllowedBy\x129\n" +
 	"\x19keystores_allowed_wall_ms\x18\t \x01(\x03R\x16keystoresAllowedWallMs\x12;\n" +
-	"\bdisputed\x18\x14 \x01(\v2\x1f.keysteward.fsm.v1.DisputedPoolR\bdisputed\"\xbe\x01\n" +
+	"\bdisputed\x18\x14 \x01(\v2\x1f.keysteward.fsm.v1.DisputedPoolR\bdisputed\"\xf0\x01\n" +
 	"\fDisputedPool\x127\n" +
 	"\x06backup\x18\x01 \x01(\v2\x1f.keysteward.fsm.v1.PoolSettingsR\x06backup\x12=\n" +
 	"\tdiscarded\x18\x02 \x01(\v2\x1f.keysteward.fsm.v1.PoolSettingsR\tdiscarded\x12\x18\n" +
 	"\adeleted\x18\x03 \x01(\bR\adeleted\x12\x1c\n" +
-	"\tunordered\x18\x04 \x01(\bR\tunordered\"[\n" +
+	"\tunordered\x18\x04 \x01(\bR\tunordered\x120\n" +
+	"\x14fee_recipient_chosen\x18\x05 \x01(\bR\x12feeRecipientChosen\"[\n" +
 	"\bLastMove\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x14\n" +
 	"\x05fence\x18\x02 \x01(\x04R\x05fence\x12!\n" +
