@@ -122,11 +122,6 @@ func (NoClusters) Token(context.Context, *fsmpb.Certificate) (string, error) {
 	return "", errUnreachable
 }
 
-// IsForeignNamespace always fails, because the cluster is unreachable.
-func (NoClusters) IsForeignNamespace(context.Context, *fsmpb.LogicalCloud, string, string) (bool, error) {
-	return false, errUnreachable
-}
-
 // MoveClouds reports the cluster as unreachable.
 func (n NoClusters) MoveClouds(ctx context.Context, provider, cluster string, _ *fsmpb.Caller) controller.Report {
 	return n.Check(ctx, provider, cluster)

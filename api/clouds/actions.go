@@ -21,7 +21,6 @@ func (s *Service) actionHandler(action fsmpb.ActOnCloud_Action) handler {
 		if err != nil {
 			return httpserver.Answer{}, err
 		}
-		removal.Keep = removal.Keep || s.olderLeaderMayDeleteVolumes(c, action)
 		unaffected, err := findCloudIf(c, func(k *fsmpb.LogicalCloud) bool {
 			return slices.Contains(noOpStates[action], cloudState(k))
 		})

@@ -58,7 +58,6 @@ type Clusters interface {
 // liveClusters is an optional extension of [Clusters], which is a released interface and cannot
 // gain methods. The routes that need these methods answer 404 if an implementation lacks them.
 type liveClusters interface {
-	IsForeignNamespace(ctx context.Context, cloud *fsmpb.LogicalCloud, provider, cluster string) (bool, error)
 	MoveClouds(ctx context.Context, provider, cluster string, caller *fsmpb.Caller) controller.Report
 	NamespaceFate(
 		ctx context.Context, view *fsm.View, row *fsmpb.Certificate, o controller.RemovalOptions,
@@ -161,7 +160,7 @@ func readCloud(c *httpserver.Call, body *jsonbody.Object, k *fsmpb.LogicalCloud)
 	stored := c.Node().View().Cloud(k.GetProject(), k.GetMetadata().GetName())
 	k.Labels = readLabels(spec, stored)
 	k.Annotations = readAnnotations(spec)
-	readKeepNamespace(c, spec, k, stored)
+	readKeepNamespace(spec, k, stored)
 	readDefaults(spec, k)
 	algorithm, err := certificate.ParseAlgorithm(spec.Text("keyAlgorithm"))
 	if err != nil {
@@ -189,13 +188,13 @@ func readCloud(c *httpserver.Call, body *jsonbody.Object, k *fsmpb.LogicalCloud)
 
 // readKeepNamespace reads keepNamespace. An omission never deletes more: it leaves a stored true,
 // because a client may not know the field, and it clears a stored false.
-func readKeepNamespace(c *httpserver.Call, spec *jsonbody.Object, k, stored *fsmpb.LogicalCloud) {
+func readKeepNamespace(spec *jsonbody.Object, k, stored *fsmpb.LogicalCloud) {
 	if stored == nil {
 		spec.RefuseEmpty(keepNamespaceParam, "the namespace could be deleted with the cloud")
 	}
 	written := spec.HasValue(keepNamespaceParam)
 	k.KeepNamespace = spec.FlagOr(keepNamespaceParam, stored.GetKeepNamespace())
-	k.DeleteNamespace = written && !k.GetKeepNamespace() && allMembersKeepVolumes(c.Node().View())
+	k.DeleteNamespace = written && !k.GetKeepNamespace()
 }
 
 // checkCloudNamespace rejects namespaces that a cloud cannot have.

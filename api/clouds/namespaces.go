@@ -1,10 +1,8 @@
 package clouds
 
 import (
-	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/internal/problem"
@@ -15,27 +13,18 @@ import (
 
 // A caller with limits gets no namespace that is someone else's. Each command says whether its
 // caller has such limits, the state remembers that (fsm/cloud_namespace.go), and the leader checks
-// the namespace whenever it applies the cloud. Below fsm.DefaultsLevel the state cannot remember
-// it, so the request itself is checked against the Kubernetes cluster.
+// the namespace whenever it applies the cloud.
 
 const adoptNamespaceParam = "adoptNamespace"
-
-// namespaceCheckTimeout limits how long a request waits for one Kubernetes cluster.
-const namespaceCheckTimeout = 3 * time.Second
 
 // choosesFreely reports whether the caller may give a cloud this namespace, whoever created it.
 func choosesFreely(c *httpserver.Call, namespace string) bool {
 	return !c.Caller.Limited() || slices.Contains(c.Caller.Namespaces, namespace)
 }
 
-func storesGrants(v *fsm.View) bool { return v.Meta().GetFeatureLevel() >= fsm.DefaultsLevel }
-
 // namespaceChoice returns what a command about this cloud says about its caller.
 func namespaceChoice(c *httpserver.Call, k *fsmpb.LogicalCloud) fsmpb.NamespaceChoice {
-	switch {
-	case !storesGrants(c.Node().View()):
-		return fsmpb.NamespaceChoice_NAMESPACE_CHOICE_UNSPECIFIED
-	case choosesFreely(c, k.GetNamespace()):
+	if choosesFreely(c, k.GetNamespace()) {
 		return fsmpb.NamespaceChoice_NAMESPACE_CHOICE_FREE
 	}
 	return fsmpb.NamespaceChoice_NAMESPACE_CHOICE_LIMITED
@@ -59,19 +48,6 @@ func (s *Service) proposeAction(c *httpserver.Call, a *fsmpb.ActOnCloud) (err er
 	a.NamespaceChoice = namespaceChoice(c, k)
 	if a.AdoptNamespaces, err = readAdoptions(c, k); err != nil {
 		return err
-	}
-	plans := a.GetAction() == fsmpb.ActOnCloud_ACTION_INSTANTIATE || a.GetAction() == fsmpb.ActOnCloud_ACTION_UPDATE
-	if plans && a.GetNamespaceChoice() == fsmpb.NamespaceChoice_NAMESPACE_CHOICE_UNSPECIFIED {
-		release, err := c.Guard()
-		if err != nil {
-			return err
-		}
-		defer release()
-		for r := range c.Node().View().ClusterReferences(a.GetProject(), a.GetCloud()) {
-			if err := s.refuseForeignNamespace(c, r); err != nil {
-				return err
-			}
-		}
 	}
 	_, err = c.Propose(fsmpb.NewCommand(a))
 	return adviseOnNamespaceInUse(c, c.Node().View(), a, err)
@@ -103,12 +79,7 @@ func readAdoptions(c *httpserver.Call, k *fsmpb.LogicalCloud) ([]string, error) 
 }
 
 func (s *Service) references() objectHandlers[*fsmpb.ClusterReference, wire.ClusterReference] {
-	return references.checkedBy(func(c *httpserver.Call, r *fsmpb.ClusterReference) error {
-		if err := mayCarryPermissions(c, r); err != nil || storesGrants(c.Node().View()) {
-			return err
-		}
-		return s.refuseForeignNamespace(c, r)
-	})
+	return references.checkedBy(mayCarryPermissions)
 }
 
 // mayCarryPermissions keeps a caller with limits from bringing a cloud to a further cluster if the
@@ -135,44 +106,6 @@ func mayCarryPermissions(c *httpserver.Call, r *fsmpb.ClusterReference) error {
 				k.GetNamespace(),
 			))
 		}
-	}
-	return nil
-}
-
-// refuseForeignNamespace keeps a caller with limits from bringing a cloud to a further cluster,
-// unless the leader sees that the cloud's namespace there is new or the project's own.
-func (s *Service) refuseForeignNamespace(c *httpserver.Call, r *fsmpb.ClusterReference) error {
-	view := c.Node().View()
-	k := view.Cloud(r.GetProject(), r.GetCloud())
-	isIncomplete := k == nil || view.KubernetesCluster(r.GetProvider(), r.GetCluster()) == nil
-	if isIncomplete || k.GetAdmin() || choosesFreely(c, k.GetNamespace()) || isAppliedTo(view, r) {
-		return nil
-	}
-	live, err := s.liveClusters()
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(c.Context(), namespaceCheckTimeout)
-	defer cancel()
-	switch foreign, err := live.IsForeignNamespace(ctx, k, r.GetProvider(), r.GetCluster()); {
-	case err != nil:
-		return problem.New(
-			problem.FeatureLevel,
-			"cannot check who owns namespace %s in %s/%s, which a caller with limits needs below feature level %d: try again when the leader reaches that cluster directly, or ask an operator without limits",
-			k.GetNamespace(),
-			r.GetProvider(),
-			r.GetCluster(),
-			fsm.DefaultsLevel,
-		)
-	case foreign:
-		return c.Deny("limits", problem.New(
-			problem.Forbidden,
-			"Keysteward did not create namespace %s in %s/%s for project %s: use a new namespace, or ask an operator without limits to apply the cloud",
-			k.GetNamespace(),
-			r.GetProvider(),
-			r.GetCluster(),
-			k.GetProject(),
-		))
 	}
 	return nil
 }

@@ -65,11 +65,10 @@ func (s *Service) createUserToken(c *httpserver.Call, body wire.NewToken) (https
 // sharedAllowance returns the allowance of audit records that the caller's new token shares, so
 // that she cannot multiply it. It is empty if she has no limits.
 func sharedAllowance(c *httpserver.Call) string {
-	view := c.Node().View()
-	if !c.Caller.Limited() || view.Meta().GetFeatureLevel() < fsm.DefaultsLevel {
+	if !c.Caller.Limited() {
 		return ""
 	}
-	return access.AllowanceName(view, c.Caller.Proto())
+	return access.AllowanceName(c.Node().View(), c.Caller.Proto())
 }
 
 func (s *Service) revokeUserToken(c *httpserver.Call) (httpserver.Answer, error) {

@@ -152,6 +152,7 @@ const cloudUnderTest = "/v2/projects/p/logical-clouds/c"
 // with the references r1 and r2, a permission and a quota.
 func (h *harness) withCloud() {
 	h.Helper()
+	h.node.RaiseFeatureLevel()
 	h.createAsAdmin("/v2/projects", `{"metadata":{"name":"p"}}`)
 	h.createAsAdmin("/v2/cluster-providers", `{"metadata":{"name":"cp"}}`)
 	for _, name := range []string{"one", "two"} {

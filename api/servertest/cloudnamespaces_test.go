@@ -1,18 +1,14 @@
 package servertest
 
 import (
-	"context"
 	"net/http"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/apitest"
 	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
 // recreateCloud replaces the cloud of withCloud by one without references that this caller creates.
@@ -90,45 +86,6 @@ func TestLimitedCallerCarriesNoForeignPermissionToAnotherCluster(t *testing.T) {
 		require.Equal(t, http.StatusForbidden, point("two"))
 		require.Equal(t, http.StatusOK, point("one"))
 	}
-}
-
-// occupiedClusters says for each reachable cluster whether a cloud's namespace is someone else's.
-type occupiedClusters struct {
-	apitest.NoClusters
-
-	foreign map[string]bool
-}
-
-func (o occupiedClusters) IsForeignNamespace(
-	ctx context.Context, k *fsmpb.LogicalCloud, provider, cluster string,
-) (bool, error) {
-	if foreign, reachable := o.foreign[cluster]; reachable {
-		return foreign, nil
-	}
-	return o.NoClusters.IsForeignNamespace(ctx, k, provider, cluster)
-}
-
-func TestNamespaceIsCheckedWithTheRequestBelowItsFeatureLevel(t *testing.T) {
-	t.Parallel()
-	foreign := map[string]bool{"one": true}
-	h := newHarness(t, func(c *api.Config) { c.Clusters = occupiedClusters{foreign: foreign} })
-	h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.DefaultsLevel - 1}))
-	h.withCloud()
-	lead := h.limitedToken(access.RoleOperator, nil, []string{"p"})
-	h.recreateCloud(lead)
-	requireProblem(t, h.addCluster("one", lead), http.StatusForbidden, problem.Forbidden, "")
-	requireProblem(t, h.addCluster("two", lead), http.StatusConflict, problem.FeatureLevel, "")
-	foreign["two"] = false
-	require.Equal(t, http.StatusCreated, h.addCluster("two", lead).Code)
-
-	act := func(action string) int { return h.do("", http.MethodPost, cloudUnderTest+"/"+action, "", lead).Code }
-	foreign["two"] = true
-	require.Equal(t, http.StatusForbidden, act("instantiate"))
-	require.Equal(t, http.StatusForbidden, act("apply"))
-	foreign["two"] = false
-	require.Equal(t, http.StatusAccepted, act("instantiate"))
-	delete(foreign, "two")
-	require.Equal(t, http.StatusAccepted, act("update"), "a withdrawal needs no cluster")
 }
 
 func TestRefusalNamesTheCloudThatHasTheNamespace(t *testing.T) {

@@ -70,12 +70,6 @@ func (w *clusterWorker) isForeign(ctx context.Context, c *clusterConnection, clo
 	if fsm.HasNamespaceGrant(cloud, w.key.provider, w.key.name) {
 		return false, nil
 	}
-	return c.existsForOthers(ctx, w.session.View(), cloud)
-}
-
-func (c *clusterConnection) existsForOthers(
-	ctx context.Context, view *fsm.View, cloud *fsmpb.LogicalCloud,
-) (bool, error) {
 	n, err := c.core.Namespaces().Get(ctx, cloud.GetNamespace(), metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err):
@@ -83,23 +77,7 @@ func (c *clusterConnection) existsForOthers(
 	case err != nil:
 		return false, fmt.Errorf("get namespace %s: %w", cloud.GetNamespace(), err)
 	}
-	return n.DeletionTimestamp == nil && !isCreatedFor(view, cloud.GetProject(), n), nil
-}
-
-// IsForeignNamespace reports whether a cloud's namespace exists in a Kubernetes cluster, and was
-// not created for the cloud's project. The error is a [*Problem].
-func (c *Controller) IsForeignNamespace(
-	ctx context.Context, cloud *fsmpb.LogicalCloud, provider, cluster string,
-) (bool, error) {
-	conn, view, err := c.connection(ctx, clusterKey{provider, cluster})
-	if err != nil {
-		return false, problemOf(err)
-	}
-	foreign, err := conn.existsForOthers(ctx, view, cloud)
-	if err != nil {
-		return false, problemOf(err)
-	}
-	return foreign, nil
+	return n.DeletionTimestamp == nil && !isCreatedFor(w.session.View(), cloud.GetProject(), n), nil
 }
 
 // withhold deletes the objects of a cloud that may not use its namespace, and returns why. Such

@@ -26,9 +26,6 @@ type NamespaceFate struct {
 	Reason string
 	// VolumeClaims names the PersistentVolumeClaims that are deleted with the namespace.
 	VolumeClaims []string
-	// MayHaveVolumes is set if the namespace stays because of its volume claims, or if the cluster
-	// cannot be read.
-	MayHaveVolumes bool
 }
 
 // RemovalOptions are what a request says about the namespace. At most one of them is set.
@@ -64,9 +61,8 @@ func (c *Controller) NamespaceFate(
 			condition = "only if Keysteward created it"
 		}
 		return NamespaceFate{
-			Deleted:        true,
-			Reason:         condition + ", which cannot be checked now: " + explain(err).detail,
-			MayHaveVolumes: true,
+			Deleted: true,
+			Reason:  condition + ", which cannot be checked now: " + explain(err).detail,
 		}
 	}
 	return preview
@@ -103,7 +99,7 @@ func (c *Controller) previewNamespace(
 		err = ctx.Err()
 	}
 	if err != nil || kept.text != "" {
-		return NamespaceFate{Reason: kept.text, MayHaveVolumes: kept.forVolumes}, err
+		return NamespaceFate{Reason: kept.text}, err
 	}
 	preview := NamespaceFate{Deleted: true}
 	if withVolumes {

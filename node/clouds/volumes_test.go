@@ -83,7 +83,7 @@ func testClaimsOutliveATermination(t *testing.T, s *scene) {
 	d, _ := s.lead(frequentDriftChecks)
 	s.upWithClaim([]int{0, 1}, withLabels(map[string]string{enforce: "baseline"}))
 	const reason = "it has volume claims (database)" + howToDelete
-	require.Equal(t, NamespaceFate{Reason: reason, MayHaveVolumes: true}, s.preview(d, RemovalOptions{}))
+	require.Equal(t, NamespaceFate{Reason: reason}, s.preview(d, RemovalOptions{}))
 	user := s.user("c", 0)
 	s.requireMay(user, "c", s.namespace("c"))
 	s.terminate("c")
