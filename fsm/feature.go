@@ -108,6 +108,7 @@ func (w clusterTxn) raiseFeatureLevel(b *fsmpb.RaiseFeatureLevel) Result {
 		w.restores().holdAfterUpgrade()
 	}
 	w.restores().markDisputeAgesUnknown(w.meta.GetRestore())
+	w.restores().storeChosenRecipients()
 	w.deposits().retireCanceledDeposits()
 	return Result{}
 }

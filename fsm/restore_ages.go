@@ -48,7 +48,7 @@ import (
 //	Monday     Backup M is taken.
 //	Tuesday    Choice 1: a pays Y. Backup T is taken.   1 (record)
 //	Wednesday  Choice 2: b pays Y.                      1 and 2 (records)
-//	Thursday   M is restored by mistake.                1 and 2 (notes)
+//	Thursday   M is restored by mistake, unconfirmed.   1 and 2 (notes)
 //	Friday     Choice 3: c pays Y.                      1 and 2 (notes), 3 (record)
 //	Saturday   T is restored.                           1 (record), 2 and 3 (notes)
 //

@@ -60,7 +60,7 @@ func TestRestoreTimelineOfTwoBackups(t *testing.T) {
 	tuesday := r.View()
 	pay("b", y)
 
-	r.restoreAndConfirm(monday)
+	r.restoreAndBegin("mistake", snapshot(t, monday))
 	require.Equal(t, map[string][]byte{"a": y, "b": y}, rivals())
 
 	pay("c", y)
@@ -124,10 +124,11 @@ func TestRestoreDoesNotOrderDivergedHistories(t *testing.T) {
 	first := r.payTo(2)
 	second := restoredAfterLoss(t, FeatureLevel, monday).payTo(3)
 
-	r = restoredAfterLoss(t, FeatureLevel, first, second)
-	r.requireRival(2, true)
-	r.restoreAndConfirm(second)
-	r.requireRival(2, true)
+	r = restoredAfterLoss(t, FeatureLevel, first)
+	for _, id := range []string{"once", "again"} {
+		r.restoreAndBegin(id, snapshot(t, second))
+		r.requireRival(2, true)
+	}
 	r.restoreAndConfirm(first)
 	r.requireRival(3, true)
 }
@@ -141,7 +142,7 @@ func TestRestoreWithTooManyChangesStaysUnordered(t *testing.T) {
 	for i := range uint32(maxDroppedChoices) {
 		r.do(&fsmpb.PutPool{Name: "busy", Settings: poolSettings(1, maxKeys(i))})
 	}
-	r.restoreAndConfirm(monday)
+	r.restoreAndBegin("mistake", snapshot(t, monday))
 	require.Len(t, r.View().Meta().GetRestore().GetDroppedChoices(), 1)
 	r.restoreAndConfirm(tuesday)
 	r.requireRival(3, true)
@@ -154,7 +155,7 @@ func TestDisputesOfLevel9AreOrderedOnlyAfterOneRestore(t *testing.T) {
 	monday := r.payTo(1)
 	tuesday := r.payTo(2)
 	r.payTo(3)
-	r.restoreAndConfirm(monday)
+	r.restoreAndBegin("mistake", snapshot(t, monday))
 	r.ok(raise)
 	r.requireRival(3, false)
 	r.restoreAndConfirm(tuesday)

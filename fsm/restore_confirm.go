@@ -117,6 +117,7 @@ func (w restoreTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 	if c.GetKeepFeeRecipients() {
 		w.keepFeeRecipients()
 	}
+	w.storeChosenRecipients()
 	w.stopForUnexplainedNonces()
 	w.signing().resumeRemote()
 	w.endRestoreQuarantine(c, w.putKey)

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -29,6 +28,7 @@ import (
 func (w restoreTxn) keepRevocations(c *fsmpb.FinishRestore, backup *View, old *entryTxn) {
 	order := w.compareAges(backup, old)
 	w.markDisputeAgesUnknown(backup.Meta().GetRestore())
+	w.markRecipientsOfBackup(backup)
 	w.narrowPools(backup, old, order)
 	later := old.restores().mayHaveSeen(backup)
 	w.narrowClouds(old, order, later)
@@ -95,8 +95,9 @@ func narrowPool(p, was *fsmpb.Pool, unordered bool) {
 	if was.GetDisputed().GetUnordered() {
 		chosen = mergeRivalVersions(original, chosen, was.GetDisputed().GetBackup())
 	}
+	chosen = withChosenRecipient(chosen, was)
 	if unordered && p.GetDisputed() != nil {
-		chosen = mergeRivalVersions(original, chosen, p.GetDisputed().GetDiscarded())
+		chosen = mergeRivalVersions(original, chosen, withChosenRecipient(p.GetDisputed().GetDiscarded(), p))
 		deleted = deleted || p.GetDisputed().GetDeleted()
 	}
 	p.Settings = narrowSettings(saved, chosen)
@@ -105,6 +106,9 @@ func narrowPool(p, was *fsmpb.Pool, unordered bool) {
 	}
 	narrowed := differIn(fsmpb.Side_SIDE_COMMON, saved.ProtoReflect(), p.GetSettings().ProtoReflect())
 	redirected := differIn(fsmpb.Side_SIDE_NEITHER, saved.ProtoReflect(), chosen.ProtoReflect())
+	if p.GetDisputed().GetFeeRecipientChosen() && proto.Equal(original, chosen) {
+		p.Disputed = nil // The backup's dispute was only about the rejected address.
+	}
 	if deleted || narrowed || redirected || p.GetDisputed() != nil {
 		p.Disputed = &fsmpb.DisputedPool{Backup: original, Discarded: chosen, Deleted: deleted, Unordered: unordered}
 	}
@@ -182,35 +186,11 @@ func (w restoreTxn) takeKeysFromBarredPods(p *fsmpb.Pool, states []*View) {
 	}
 }
 
-// FeeRecipientReverted reports whether a disputed pool has a different fee recipient than it had
-// before the restore.
-func FeeRecipientReverted(p *fsmpb.Pool) bool {
-	discarded := p.GetDisputed().GetDiscarded().GetFeeRecipient()
-	return p.GetDisputed() != nil && !bytes.Equal(discarded, p.GetSettings().GetFeeRecipient())
-}
-
-// WithdrawalAddressReverted is [FeeRecipientReverted] for the withdrawal address.
+// WithdrawalAddressReverted reports whether a disputed pool has a different withdrawal address than
+// it had before the restore.
 func WithdrawalAddressReverted(p *fsmpb.Pool) bool {
 	earlier := p.GetDisputed().GetDiscarded().GetWithdrawalAddress()
 	return p.GetDisputed() != nil && !bytes.Equal(earlier, p.GetSettings().GetWithdrawalAddress())
-}
-
-// keepFeeRecipients gives each disputed pool the fee recipient that it had before the restore.
-func (w restoreTxn) keepFeeRecipients() {
-	for _, p := range collectRows(w.view().Pools()) {
-		if !FeeRecipientReverted(p) {
-			continue
-		}
-		kept := p.GetDisputed().GetDiscarded().GetFeeRecipient()
-		detail := hexName(kept)
-		if former := w.noteAddressChange(graveFeeRecipient, p.GetSettings().GetFeeRecipient(), kept); former != "" {
-			detail = audit.Address(kept) + ", was " + former
-		}
-		p = proto.CloneOf(p)
-		p.Settings.FeeRecipient = kept
-		mustInsert(w.txn, tablePools, p)
-		w.record(auditaction.PoolKeepFeeRecipient, p.GetName(), detail)
-	}
 }
 
 // markRevokedTokens marks the tokens that the discarded state of this cluster no longer accepted.

@@ -170,13 +170,21 @@ func (r *replica) restoreAndConfirm(backup *View) {
 	r.t.Helper()
 	r.restoreBackup(hexName(orderKey(r.index)), snapshot(r.t, backup), MaxStagePart)
 	r.ok(&fsmpb.BeginSession{NodeId: "n1"})
+	r.confirmChoosing(false)
+}
+
+// confirmChoosing supplies what a restore needs, and confirms it.
+func (r *replica) confirmChoosing(keepFeeRecipients bool) {
+	r.t.Helper()
 	r.ok(&fsmpb.SettleAccount{
 		ChainId:   1,
 		Account:   testAccount(1).GetAddress(),
 		NextNonce: 5 + r.View().Meta().GetNextDeposit(),
 	})
 	r.ok(search(0, r.View().Meta().GetNextIndex()+100, true))
-	r.ok(&fsmpb.ConfirmRestore{Number: r.View().Meta().GetRestore().GetNumber(), Proof: proof()})
+	r.ok(&fsmpb.ConfirmRestore{
+		Number: r.View().Meta().GetRestore().GetNumber(), Proof: proof(), KeepFeeRecipients: keepFeeRecipients,
+	})
 }
 
 func TestRestoreUndoesTheDeletionOfACloudOnRequest(t *testing.T) {
@@ -276,7 +284,7 @@ func TestRestoreDryRunChangesNothing(t *testing.T) {
 	require.Equal(t, before, digest(r.View()))
 	require.Equal(t, digest(saved), digest(backup))
 	require.Equal(t, []string{"k"}, foreseen.RemovedKEKs())
-	r.restoreAndConfirm(saved)
+	r.restoreAndBegin("r", snapshot(t, saved))
 	require.True(t, proto.Equal(r.View().Pool("a"), foreseen.Pool("a")))
 }
 

@@ -248,3 +248,9 @@ const (
 	// A token can share its creator's allowance of audit records.
 	tokensShareAllowances rule = DefaultsLevel
 )
+
+// These rules came with [ReturnLevel].
+const (
+	// The confirmation of a restore stores which of two fee recipients the operator has chosen.
+	chosenRecipientsAreStored rule = ReturnLevel
+)

@@ -286,8 +286,28 @@ func (w *world) removeKEK(id string) {
 func (w *world) replaceFeeRecipient() {
 	former := w.manifests[customerPool].GetFeeRecipient()
 	if len(former) > 0 && w.changePool(customerPool, func(s *fsmpb.PoolSettings) { s.FeeRecipient[0]++ }) {
-		w.takenBack[right(fmt.Sprintf("fee-recipient %x", former))] = true
+		w.preferRecipient(w.manifests[customerPool].GetFeeRecipient(), former)
 	}
+}
+
+func recipientRight(address []byte) right { return right(fmt.Sprintf("fee-recipient %x", address)) }
+
+func (w *world) preferRecipient(chosen, rejected []byte) {
+	delete(w.takenBack, recipientRight(chosen))
+	w.takenBack[recipientRight(rejected)] = true
+}
+
+// revertFeeRecipient is the choice of --revert-fee-recipients: the operator rejects the address
+// from before the restore as a thief's, and puts the backup's into her file.
+func (w *world) revertFeeRecipient() {
+	p := w.view().Pool(customerPool)
+	if !FeeRecipientReverted(p) || w.level < ReturnLevel {
+		return
+	}
+	chosen := p.GetSettings().GetFeeRecipient()
+	w.preferRecipient(chosen, p.GetDisputed().GetDiscarded().GetFeeRecipient())
+	w.manifests[customerPool] = proto.CloneOf(w.manifests[customerPool])
+	w.manifests[customerPool].FeeRecipient = chosen
 }
 
 // chooseUnorderedRecipients applies the pools for which "restore status" advises neither fee
@@ -377,10 +397,10 @@ func (w *world) rightsInForce() (rights []right) {
 		}
 		rights = append(rights, rightsOfBuilders(BiddingOf(p))...)
 		// If the status names both addresses, and the operator confirms without the flag, she has
-		// chosen the backup's address.
+		// chosen the backup's address. From ReturnLevel on, revertFeeRecipient notes that.
 		named := cmp.Or(p.GetDisputed().GetDiscarded(), p.GetSettings())
-		if w.keptRecipients || proto.Equal(named, p.GetSettings()) {
-			rights = append(rights, right(fmt.Sprintf("fee-recipient %x", p.GetSettings().GetFeeRecipient())))
+		if w.keptRecipients || w.level >= ReturnLevel || proto.Equal(named, p.GetSettings()) {
+			rights = append(rights, recipientRight(p.GetSettings().GetFeeRecipient()))
 		}
 	}
 	for _, r := range slices.Sorted(maps.Keys(w.takenBack)) {

@@ -213,6 +213,9 @@ func (w *world) confirm() {
 	w.confirmTokens()
 	w.chooseUnorderedRecipients()
 	w.keptRecipients = w.oneIn(2) && w.view().KeepsRevocations()
+	if !w.keptRecipients {
+		w.revertFeeRecipient()
+	}
 	w.r.ok(&fsmpb.ConfirmRestore{
 		Number:            number,
 		Proof:             proof(),

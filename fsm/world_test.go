@@ -163,6 +163,9 @@ var rareHistories = []string{
 	"grant-all backup replace-recipient backup total-loss replace-recipient backup " +
 		"total-loss-two-restores confirm",
 	"grant-all backup backup narrow-cloud total-loss-two-restores confirm",
+	// A thief's fee recipient is rejected. The next backup is from before the theft, or has it.
+	"grant-all backup backup replace-recipient restore-last confirm restore-older confirm",
+	"grant-all backup replace-recipient backup restore-older confirm restore-last confirm",
 }
 
 func playRareHistories(t *testing.T) {

@@ -131,6 +131,11 @@ func TestRestoreIsNotConfirmedWhileAFeeRecipientIsDisputed(t *testing.T) {
 			for _, name := range pools {
 				require.Equal(t, c.want.Bytes(), h.node.View().Pool(name).GetSettings().GetFeeRecipient())
 			}
+
+			require.Equal(t, http.StatusOK, h.restore(file, "?forceOlder=true").Code)
+			h.node.Must(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: "node-a"}))
+			require.Equal(t, c.want != former, read[wire.Restore](t, h.get("/v1/restore")).FeeRecipientsDiffer,
+				"a second restore compares the backup with the chosen address")
 		})
 	}
 }

@@ -232,6 +232,8 @@ var (
 		"Pool applied", "The settings of pool {object} were applied")
 	PoolRevert = declare("pool.revert", Progress, Keys, PoolViewers,
 		"Addresses of a pool changed by a restore", "A restore changed the addresses of pool {object}")
+	PoolRevertFeeRecipient = declare("pool.revert-fee-recipient", Plain, Keys, PoolViewers,
+		"Fee recipient of the backup chosen after a restore", titleAndObject)
 )
 
 // These actions concern deposits and stakes.
