@@ -29,8 +29,10 @@ func AllowanceOf(view *fsm.View) uint64 {
 }
 
 // KeyOf returns [Caller.Key] for the authenticated caller of an audit record.
-func KeyOf(c *fsmpb.Caller) string {
-	return Caller{Method: c.GetMethod(), Credential: c.GetCredential(), Name: c.GetName()}.Key()
+func KeyOf(c *fsmpb.Caller) string { return callerOfRecord(c).Key() }
+
+func callerOfRecord(c *fsmpb.Caller) Caller {
+	return Caller{Method: c.GetMethod(), Credential: c.GetCredential(), Name: c.GetName()}
 }
 
 // AllowanceName names the allowance from which the caller's records are taken. It is the same for
@@ -99,7 +101,7 @@ func (g *Gate) checkAllowance(c Caller, urgency Urgency) error {
 		c.Remote,
 		tooManyChanges,
 		wait,
-		"%s has used up its allowance of %d audit records a day: stop the program that repeats changes, and try again in %s",
+		"the allowance of %s, %d audit records a day, is used up: stop any program that repeats changes with this credential or one that shares the allowance, and try again in %s",
 		c.Name,
 		AllowanceOf(g.state()),
 		wait.Truncate(time.Second)+time.Second,

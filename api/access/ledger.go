@@ -3,6 +3,7 @@ package access
 import (
 	"maps"
 	"math"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -40,8 +41,9 @@ type ledger struct {
 	perRecord time.Duration
 	accounts  map[string]*account
 	// causes has the last change of each pod and cloud.
-	causes map[string]cause
-	pruned time.Time
+	causes   map[string]cause
+	arrivals arrivals
+	pruned   time.Time
 	// reserved has the records that each allowance's open changes can still write.
 	reserved map[string]int
 }
@@ -59,16 +61,32 @@ type account struct {
 	// starts has the first key of each pod that got keys in the period since startsSince.
 	starts      map[uint32]bool
 	startsSince time.Time
+	// spenders has the credentials that share the allowance, by [KeyOf].
+	spenders map[string]*spender
+}
+
+// spender is a credential's part in an account.
+type spender struct {
+	caller *fsmpb.Caller
+	// fullAt is what the account's would be without the other credentials.
+	fullAt time.Time
+}
+
+// payer is the caller who has caused a record, with her allowance. It is zero if nobody pays.
+type payer struct {
+	allowance string
+	caller    *fsmpb.Caller
 }
 
 type cause struct {
-	allowance string
-	at        time.Time
+	payer payer
+	at    time.Time
 }
 
 func newLedger(state func() *fsm.View) *ledger {
 	return &ledger{
 		state: state, accounts: map[string]*account{}, causes: map[string]cause{}, reserved: map[string]int{},
+		arrivals: arrivals{},
 	}
 }
 
@@ -113,6 +131,24 @@ func (l *ledger) update() {
 	l.read()
 }
 
+// topSpender returns the credential that has used the most of an allowance, or nil if none has used
+// it lately.
+func (l *ledger) topSpender(name string) *fsmpb.Caller {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	a := l.accounts[name]
+	if a == nil {
+		return nil
+	}
+	var top spender
+	for _, key := range slices.Sorted(maps.Keys(a.spenders)) {
+		if s := a.spenders[key]; s.fullAt.After(top.fullAt) {
+			top = *s
+		}
+	}
+	return top.caller
+}
+
 // used returns how long the allowance needs to regain all its records.
 func (l *ledger) used(name string, now time.Time) time.Duration {
 	if a := l.accounts[name]; a != nil {
@@ -130,6 +166,7 @@ func (l *ledger) read() (now time.Time) {
 		l.next = 0
 		clear(l.accounts)
 		clear(l.causes)
+		clear(l.arrivals)
 	}
 	l.perRecord = allowancePeriod / time.Duration(AllowanceOf(view)) //nolint:gosec // a small number
 	for a := range view.Audit(l.next) {
@@ -138,54 +175,74 @@ func (l *ledger) read() (now time.Time) {
 		l.count(view, a, time.UnixMilli(min(a.GetWallMs(), now.UnixMilli())))
 	}
 	if now.Sub(l.pruned).Abs() > effectWindow {
-		l.pruned = now
-		maps.DeleteFunc(l.causes, func(_ string, c cause) bool { return now.Sub(c.at) > effectWindow })
-		maps.DeleteFunc(l.accounts, func(_ string, a *account) bool {
-			return a.fullAt.Before(now) && now.Sub(a.startsSince) > allowancePeriod
-		})
+		l.prune(view, now)
 	}
 	return now
 }
 
+func (l *ledger) prune(view *fsm.View, now time.Time) {
+	l.pruned = now
+	l.arrivals.forgetBefore(view.Meta().GetFirstAudit())
+	maps.DeleteFunc(l.causes, func(_ string, c cause) bool { return now.Sub(c.at) > effectWindow })
+	maps.DeleteFunc(l.accounts, func(_ string, a *account) bool {
+		return a.fullAt.Before(now) && now.Sub(a.startsSince) > allowancePeriod
+	})
+	for _, a := range l.accounts {
+		maps.DeleteFunc(a.spenders, func(_ string, s *spender) bool { return now.Sub(s.fullAt) > allowancePeriod })
+	}
+}
+
 func (l *ledger) count(view *fsm.View, record *fsmpb.Audit, at time.Time) {
-	name := l.payerOf(view, record, at)
-	if name == "" {
+	p := l.arrivals.payerOf(record, l.payerOf(view, record, at))
+	if p.allowance == "" {
 		return
 	}
-	a := l.accounts[name]
+	a := l.accounts[p.allowance]
 	if a == nil {
-		a = &account{}
-		l.accounts[name] = a
+		a = &account{spenders: map[string]*spender{}}
+		l.accounts[p.allowance] = a
 	}
-	a.fullAt = laterOf(a.fullAt, at).Add(l.perRecord)
+	cost := l.perRecord
 	switch auditaction.Named(record.GetAction()) {
 	case auditaction.SigningPause, auditaction.TokenRevoke:
 		a.lastEmergency = at
 	case auditaction.AllocationGrant:
 		if a.earnsBack(record, at) {
-			a.fullAt = a.fullAt.Add(-recordsPerStart * l.perRecord)
+			cost -= recordsPerStart * l.perRecord
 		}
 	}
+	a.charge(p.caller, cost, at)
 }
 
-// payerOf returns the allowance that a record is taken from, or "" if no caller has caused it.
-func (l *ledger) payerOf(view *fsm.View, record *fsmpb.Audit, at time.Time) string {
+func (a *account) charge(c *fsmpb.Caller, cost time.Duration, at time.Time) {
+	key := KeyOf(c)
+	s := a.spenders[key]
+	if s == nil {
+		s = &spender{caller: c}
+		a.spenders[key] = s
+	}
+	s.fullAt = laterOf(s.fullAt, at).Add(cost)
+	a.fullAt = laterOf(a.fullAt, at).Add(cost)
+}
+
+// payerOf returns who has caused a record.
+func (l *ledger) payerOf(view *fsm.View, record *fsmpb.Audit, at time.Time) payer {
 	subjects := podsOrCloudOf(record)
 	if record.GetCaller().GetMethod() == "" {
 		for _, subject := range subjects {
 			if c, exists := l.causes[subject]; exists && at.Sub(c.at) <= effectWindow {
-				return c.allowance
+				return c.payer
 			}
 		}
-		return ""
+		return payer{}
 	}
-	name := AllowanceName(view, record.GetCaller())
+	p := payer{AllowanceName(view, record.GetCaller()), record.GetCaller()}
 	if record.GetOutcome() == audit.OutcomeDone {
 		for _, subject := range subjects {
-			l.causes[subject] = cause{name, at}
+			l.causes[subject] = cause{p, at}
 		}
 	}
-	return name
+	return p
 }
 
 // podsOrCloudOf names what the leader may act on because of the record.

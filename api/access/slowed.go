@@ -24,6 +24,8 @@ type SlowedCaller struct {
 	Credential string    `json:"credential"`
 	First      time.Time `json:"first"`
 	Last       time.Time `json:"last"`
+	// Spender has used the most of the allowance. Each member finds her in the audit log itself.
+	Spender Caller `json:"-"`
 }
 
 // Caller returns the caller of the last request, without her role and limits.
@@ -31,12 +33,12 @@ func (s SlowedCaller) Caller() Caller {
 	return Caller{Name: s.Name, Method: s.Method, Credential: s.Credential}
 }
 
-// TokenID returns the ID of the stored token that the last request had, or "".
-func (s SlowedCaller) TokenID() string {
-	if s.Method != byToken {
+// SpenderTokenID returns the ID of the spender's stored token, or "".
+func (s SlowedCaller) SpenderTokenID() string {
+	if s.Spender.Method != byToken {
 		return ""
 	}
-	return s.Credential
+	return s.Spender.Credential
 }
 
 // slowedTable has the callers that any member has slowed, by their allowance.
@@ -66,14 +68,25 @@ func (t *slowedTable) forgetOld(now time.Time) {
 	maps.DeleteFunc(t.callers, func(_ string, s SlowedCaller) bool { return now.Sub(s.Last).Abs() > slowedNotice })
 }
 
+func (t *slowedTable) list(now time.Time) []SlowedCaller {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.forgetOld(now)
+	return slices.SortedFunc(maps.Values(t.callers), func(a, b SlowedCaller) int {
+		return cmp.Compare(a.Allowance, b.Allowance)
+	})
+}
+
 // SlowedCallers returns the callers that had to wait for their allowance within the last hour.
 // Every member calls it regularly, which also keeps its count of the allowances current.
 func (g *Gate) SlowedCallers(now time.Time) []SlowedCaller {
 	g.limits.records.update()
-	g.slowed.mu.Lock()
-	defer g.slowed.mu.Unlock()
-	g.slowed.forgetOld(now)
-	return slices.SortedFunc(maps.Values(g.slowed.callers), func(a, b SlowedCaller) int {
-		return cmp.Compare(a.Allowance, b.Allowance)
-	})
+	list := g.slowed.list(now)
+	for i, s := range list {
+		list[i].Spender = s.Caller()
+		if c := g.limits.records.topSpender(s.Allowance); c != nil {
+			list[i].Spender = callerOfRecord(c)
+		}
+	}
+	return list
 }

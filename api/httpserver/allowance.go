@@ -18,7 +18,8 @@ func (c *Call) ReserveRecords(change access.Change) (release func(), err error) 
 }
 
 func (c *Call) reserveRecordsOf(cmd *fsmpb.Command) (release func(), err error) {
-	if !c.Caller.Limited() || c.sandbox != nil || keepsSigning(c.Node().View(), cmd) {
+	view := c.Node().View()
+	if !c.Caller.Limited() || c.sandbox != nil || keepsSigning(view, cmd) || completesImport(view, cmd) {
 		return func() {}, nil
 	}
 	return c.ReserveRecords(access.Change{
@@ -51,4 +52,23 @@ func keepsSigning(view *fsm.View, cmd *fsmpb.Command) bool {
 	return a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD &&
 		a.GetPod().GetUid() == asked.GetPod().GetUid() &&
 		len(a.GetKeys()) == int(view.KeysAfterLosses(a.GetPod(), a.GetPool(), asked.GetKeys()))
+}
+
+// completesImport reports whether a command confirms or retires a key whose import has paid for
+// that (access/arrivals.go). A repetition writes no record. A command that would be refused needs
+// the allowance, because each refusal can write one.
+func completesImport(view *fsm.View, cmd *fsmpb.Command) bool {
+	if confirm := cmd.GetConfirmStopped(); confirm != nil {
+		k := view.Key(confirm.GetPubkey())
+		return fsm.IsFromOutside(k) && k.GetFence() == confirm.GetFence() && k.GetHolder() == nil && !k.GetRestored()
+	}
+	if waive := cmd.GetWaiveDeposit(); waive != nil {
+		return view.Key(waive.GetPubkey()).GetFence() == waive.GetFence()
+	}
+	retire := cmd.GetRetireKeys()
+	if !retire.GetForce() || len(retire.GetPubkeys()) != 1 {
+		return false
+	}
+	k := view.Key(retire.GetPubkeys()[0])
+	return (fsm.IsQuarantinedSinceImport(k) && k.GetProof() == nil) || k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED
 }

@@ -194,6 +194,14 @@ func TestTokensShareTheAllowanceOfTheirLimitedCreator(t *testing.T) {
 		eve.use(allowance / 2)
 		require.Equal(h, http.StatusTooManyRequests, download(hers))
 		require.Equal(h, http.StatusOK, download(ofAdmin))
+		eve.use(100)
+		require.Equal(h, http.StatusTooManyRequests, download(hers))
+		h.advance(3 * time.Second)
+		for _, as := range []requestOption{withBearer(h.tokens[access.RoleAdmin]), eve.as} {
+			overview := h.do("", http.MethodGet, "/v1/overview", "", as).Body.String()
+			require.Contains(h, overview, "eve causes too many audit records", "she has used more, but did not wait")
+			require.Contains(h, overview, "If the token "+eve.caller.GetCredential()+" is misused")
+		}
 		revoked := h.do("", http.MethodDelete, cloudUnderTest+"/tokens/"+idOfToken(hers), "", eve.as)
 		require.Equal(h, http.StatusNoContent, revoked.Code, revoked.Body)
 	})

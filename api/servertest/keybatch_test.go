@@ -138,10 +138,10 @@ func TestBatchEndsWithTheAllowanceOfAuditRecords(t *testing.T) {
 	h := newHarness(t)
 	keys := h.quarantined("a", 100)
 	owner := h.ofPool("a")
-	h.batch("retire", retirementsOf(keys[:1]), owner)
+	h.batch("confirm-stopped", wire.StoppedKeys{Keys: keys}, owner) // An import pays for one of the two.
 	h.node.SetClock(time.Now().UnixMilli())
 	h.writeRecords(allowance-20, h.lastCaller(), "key.exit", "", "")
-	types := h.batch("retire", retirementsOf(keys[1:]), owner)
+	types := h.batch("retire", retirementsOf(keys), owner)
 	require.Contains(t, types, "too-many-requests")
 	require.Less(t, len(read[wire.KeyPage](t, h.get("/v1/keys?state=retired")).Keys), 30)
 }

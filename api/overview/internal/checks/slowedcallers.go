@@ -23,10 +23,10 @@ func slowedCallerItems(f *facts.Facts) (items []Item) {
 	for _, s := range f.SlowedCallers {
 		it := Item{
 			Kind:   CallerSlowed,
-			Scope:  scope.Credential(s.Caller()),
-			Object: s.Name,
+			Scope:  scope.Credential(s.Spender).AlsoFor(scope.Credential(s.Caller())),
+			Object: s.Spender.Name,
 			Since:  s.First,
-			Title:  s.Name + " causes too many audit records",
+			Title:  s.Spender.Name + " causes too many audit records",
 			Text: fmt.Sprintf(
 				"It has used up its allowance of %d records a day, so its changes must wait, and so must those of credentials that share the allowance. Pauses get through, and pods keep signing with the keys that they have.",
 				access.AllowanceOf(f.View),
@@ -34,7 +34,7 @@ func slowedCallerItems(f *facts.Facts) (items []Item) {
 			Action:  "Stop the program that repeats changes. This item ends an hour after the last change that had to wait.",
 			Command: "keysteward get events",
 		}
-		if id := s.TokenID(); id != "" {
+		if id := s.SpenderTokenID(); id != "" {
 			it.Action = "If the token " + id + " is misused, revoke it. " + it.Action
 		}
 		items = append(items, it)
