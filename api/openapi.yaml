@@ -267,7 +267,7 @@ paths:
       description: |
         The pod's next request gets all the keys that it asks for, which can cost deposits.
         Repeating is safe: if the pod has lost another key since, the answer is 409 `stale-fence`.
-        Needs feature level 14. Roles: admin, operator.
+        Roles: admin, operator.
       parameters:
         - name: fence
           in: query
@@ -529,7 +529,7 @@ paths:
         The key returns to quarantine in its pool, as after an import, and keeps its pauses. It
         must have the retirement reason `operator`, its secret, and a validator that was imported,
         adopted or paid for, and is neither exited, slashed nor front-run (409 `wrong-state`).
-        A key that is not retired does not change, so repeating is safe. Needs feature level 14.
+        A key that is not retired does not change, so repeating is safe.
         Roles: admin.
       requestBody:
         required: true
@@ -3340,7 +3340,7 @@ paths:
       parameters:
         - name: adoptNamespace
           in: query
-          description: "`PROVIDER/CLUSTER/NAMESPACE`, or several separated by commas. The cloud gets its namespace in that cluster with all its content, although Keysteward did not create it for the project (`namespace-not-owned`). 403 for a caller with limits, unless its credential names the namespace. Needs feature level 14."
+          description: "`PROVIDER/CLUSTER/NAMESPACE`, or several separated by commas. The cloud gets its namespace in that cluster with all its content, although Keysteward did not create it for the project (`namespace-not-owned`). 403 for a caller with limits, unless its credential names the namespace."
           schema: {type: string}
         - {$ref: "#/components/parameters/KeepNamespace"}
         - {$ref: "#/components/parameters/DeleteNamespace"}
@@ -4340,7 +4340,7 @@ components:
     DeleteNamespace:
       name: deleteNamespace
       in: query
-      description: Delete the namespace even if it has volume claims, in every cluster that the cloud leaves. A namespace that an operator asked to keep, that another cloud uses, or that Keysteward did not create still stays. With it, `terminate` is also accepted while the cloud is Terminating. Needs feature level 14.
+      description: Delete the namespace even if it has volume claims, in every cluster that the cloud leaves. A namespace that an operator asked to keep, that another cloud uses, or that Keysteward did not create still stays. With it, `terminate` is also accepted while the cloud is Terminating.
       schema: {type: boolean, default: false}
     KubeconfigExec:
       name: exec
@@ -6324,7 +6324,7 @@ components:
           type: object
           description: "Annotations of the namespace: at most 64, of 64 KiB together, and not in `keysteward.io`. A limited caller cannot change them."
           additionalProperties: {type: string}
-        keepNamespace: {type: boolean, x-go-type-skip-optional-pointer: false, description: "With `true`, no removal of the cloud deletes its namespace. With `false`, a removal deletes it even if it has volume claims; below feature level 14, `false` only clears `true`. Without a value, a namespace with volume claims is kept. It holds at once, without `update`. A request without this field leaves a stored `true`, and clears a stored `false`."}
+        keepNamespace: {type: boolean, x-go-type-skip-optional-pointer: false, description: "With `true`, no removal of the cloud deletes its namespace. With `false`, a removal deletes it even if it has volume claims. Without a value, a namespace with volume claims is kept. It holds at once, without `update`. A request without this field leaves a stored `true`, and clears a stored `false`."}
         user: {$ref: "#/components/schemas/CloudUser"}
         users: {type: array, maxItems: 64, items: {type: string}, description: "Names of further users. Each has its own key and certificates."}
         identities:
@@ -7253,7 +7253,7 @@ components:
         by: {type: string, description: "Name of the caller or controller, or `leader` and the name of that member."}
         credential: {type: string, description: "How the caller authenticated, such as `token 1f0c35a2b4d68e97`, because several credentials can have one name. Only callers who may read audit records get the IDs of other credentials than stored tokens. Absent for pods and controllers, and before 0.11.0."}
         refused: {type: string, description: "Code of the refusal; absent if the request was accepted."}
-        unchanged: {type: boolean, description: "The event changed nothing: it records a refusal, a download or a backup. A controller need not reconcile after it. Absent for a change, and before 0.12.0."}
+        unchanged: {type: boolean, description: "The event changed nothing: it records a refusal, a download or a backup. A controller need not reconcile after it. Absent for a change."}
     EventList:
       type: object
       additionalProperties: false

@@ -34,7 +34,7 @@ func (c *Client) AuditPage(ctx context.Context, f AuditFilter, from int64) (wire
 }
 
 // AuditTail is [Client.AuditPage], but skips all records before the last matching ones. A last of 0
-// skips none, and neither do servers of 0.11.0. Use AuditPage for the following pages.
+// skips none. Use AuditPage for the following pages.
 func (c *Client) AuditTail(ctx context.Context, f AuditFilter, from int64, last int) (wire.AuditPage, error) {
 	query := url.Values{}
 	for name, value := range map[string]string{
@@ -53,7 +53,7 @@ func (c *Client) AuditTail(ctx context.Context, f AuditFilter, from int64, last 
 	if last > 0 {
 		query.Set("last", strconv.Itoa(last))
 	}
-	page, err := doNarrowed[wire.AuditPage](ctx, c, call{method: http.MethodGet, path: pathAudit, query: query}, "last")
+	page, err := doAs[wire.AuditPage](ctx, c, call{method: http.MethodGet, path: pathAudit, query: query})
 	if err != nil {
 		return page, fmt.Errorf("audit records: %w", err)
 	}

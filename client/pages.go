@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 	"net/http"
@@ -40,7 +39,7 @@ func (p Pool) KeyPage(ctx context.Context, state wire.KeyState, cursor string) (
 }
 
 // PodFilter selects the keys that pods have, have reserved, or have left in quarantine. An empty
-// field matches all. Servers of 0.11.0 do not filter, so check each key before you act on it.
+// field matches all.
 type PodFilter struct{ Namespace, Pod string }
 
 // KeyPageOfPods is [Pool.KeyPage] for the keys of some pods. The counts cover all keys of the pool.
@@ -48,7 +47,7 @@ func (p Pool) KeyPageOfPods(
 	ctx context.Context, pods PodFilter, state wire.KeyState, cursor string,
 ) (wire.KeyPage, error) {
 	q := p.listCall(pathKeys, "state", string(state), "cursor", cursor, "namespace", pods.Namespace, "pod", pods.Pod)
-	page, err := doNarrowed[wire.KeyPage](ctx, p.c, q, "namespace", "pod")
+	page, err := doAs[wire.KeyPage](ctx, p.c, q)
 	if err != nil {
 		return page, fmt.Errorf("keys: %w", err)
 	}
@@ -107,7 +106,7 @@ func (p Pool) DepositPageOfPods(
 ) (wire.DepositPage, error) {
 	q := p.listCall(pathDeposits,
 		"state", string(state), "cursor", cursor, "namespace", pods.Namespace, "pod", pods.Pod)
-	page, err := doNarrowed[wire.DepositPage](ctx, p.c, q, "namespace", "pod")
+	page, err := doAs[wire.DepositPage](ctx, p.c, q)
 	if err != nil {
 		return page, fmt.Errorf("deposits: %w", err)
 	}
@@ -138,19 +137,6 @@ func (p Pool) listCall(path string, pairs ...string) call {
 		}
 	}
 	return call{method: http.MethodGet, path: path, query: query}
-}
-
-// doNarrowed is [doAs] for a read with query parameters that only shorten the answer. If the server
-// refuses one of them, it asks again without them.
-func doNarrowed[T any](ctx context.Context, c *Client, q call, narrowing ...string) (T, error) {
-	answer, err := doAs[T](ctx, c, q)
-	if p, refused := errors.AsType[*Problem](err); !refused || !slices.Contains(narrowing, p.Field) {
-		return answer, err
-	}
-	for _, name := range narrowing {
-		q.query.Del(name)
-	}
-	return doAs[T](ctx, c, q)
 }
 
 // allPages yields the items of all pages. A repeated cursor is an error, because the iteration

@@ -261,9 +261,6 @@ func checkSigned(s *fsmpb.SignedDeposit) *Refusal {
 // fault reaches. One more may follow if it lowers the fee cap.
 const MaxAttempts = 64
 
-// MayLowerFeeCaps reports whether the feature level allows a replacement with a lower fee cap.
-func (v *View) MayLowerFeeCaps() bool { return feeCapsCanFall.holdsIn(v.Meta()) }
-
 // replaceDeposit records a replacement transaction before it is sent. All transactions of a deposit
 // have the same nonce, so the chain includes only one of them. All of them are kept, because any of
 // them may be the one that is included.

@@ -20,9 +20,9 @@ import (
 //   - While [Node.BelowFloor] fails, the node is not ready and serves clients only what helps
 //     to find the cause.
 
-// MinFeatureLevel is the lowest feature level at which this version works. Version 0.11.0 is the
+// MinFeatureLevel is the lowest feature level at which this version works. Version 0.12.0 is the
 // first that supports it.
-const MinFeatureLevel = fsm.NetworkChangeLevel
+const MinFeatureLevel = fsm.DefaultsLevel
 
 // FloorCheck names the readiness check that appears while [Node.BelowFloor] fails.
 const FloorCheck = "feature-level"
@@ -48,7 +48,7 @@ func (n *Node) BelowFloor() error {
 	if !n.isBelowFloor(view) || view.Meta().GetSession() == 0 {
 		return nil
 	}
-	advice := "if this lasts, stop all members and start them with this version, or upgrade to 0.11.0 first"
+	advice := "if this lasts, stop all members and start them with this version, or upgrade to 0.12.0 first"
 	if _, usable := n.cfg.Sealer.Usable(view); !usable {
 		advice = "this node cannot raise it while it is sealed"
 	} else if !n.CaughtUp().OK {

@@ -11,13 +11,8 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 )
 
-// A delegation describes a caller's credential to the leader. These texts are inputs to the
-// derivation of its key.
-const (
-	delegationPurpose = "forwarded request with its kind of credential"
-	// Followers of 0.11.0 use this one for requests that they cannot redirect.
-	releasedDelegationPurpose = "forwarded request"
-)
+// delegationPurpose is an input to the derivation of the key that encrypts a [delegation].
+const delegationPurpose = "forwarded request with its kind of credential"
 
 // delegationLifetime is how long a delegation is valid. It is generous because the members' clocks
 // can differ.
@@ -97,7 +92,7 @@ func (g *Gate) describeCredential(r *http.Request) delegation {
 // this request and has not expired. The request must still pass [Gate.Admit].
 func (g *Gate) Delegated(r *http.Request, text string) (_ *http.Request, valid bool) {
 	d := new(delegation)
-	authentic := g.cookies.decrypt(delegationPurpose, text, d) || g.cookies.decrypt(releasedDelegationPurpose, text, d)
+	authentic := g.cookies.decrypt(delegationPurpose, text, d)
 	forThisRequest := bytes.Equal(d.Request, requestDigest(r))
 	if !authentic || !forThisRequest || !failpoint.Now().Before(d.Session.Expires) {
 		return nil, false

@@ -14,20 +14,17 @@ func TestDelegationIsValidOnlyForItsRequestAndTime(t *testing.T) {
 	g := &Gate{cookies: newCookies(nil)}
 	r := httptest.NewRequest(http.MethodPost, "/v1/tokens", nil)
 	other := httptest.NewRequest(http.MethodDelete, "/v1/tokens", nil)
-	// Version 0.11.0 sends and accepts both.
-	for _, purpose := range []string{"forwarded request", "forwarded request with its kind of credential"} {
-		valid := func(to *http.Request, digest []byte, life time.Duration) bool {
-			d := delegation{Kind: kindSession, Session: session{Expires: time.Now().Add(life)}, Request: digest}
-			text, err := g.cookies.encrypt(purpose, d)
-			require.NoError(t, err)
-			_, ok := g.Delegated(to, text)
-			return ok
-		}
-		require.True(t, valid(r, requestDigest(r), time.Hour), purpose)
-		require.False(t, valid(other, requestDigest(r), time.Hour), purpose)
-		require.False(t, valid(r, nil, time.Hour), purpose)
-		require.False(t, valid(r, requestDigest(r), -time.Second), purpose)
+	valid := func(to *http.Request, digest []byte, life time.Duration) bool {
+		d := delegation{Kind: kindSession, Session: session{Expires: time.Now().Add(life)}, Request: digest}
+		text, err := g.cookies.encrypt(delegationPurpose, d)
+		require.NoError(t, err)
+		_, ok := g.Delegated(to, text)
+		return ok
 	}
+	require.True(t, valid(r, requestDigest(r), time.Hour))
+	require.False(t, valid(other, requestDigest(r), time.Hour))
+	require.False(t, valid(r, nil, time.Hour))
+	require.False(t, valid(r, requestDigest(r), -time.Second))
 
 	text, err := g.Delegate(r)
 	require.NoError(t, err)

@@ -1,4 +1,4 @@
-// Package restoreadvice has the advice about a restore that the API and the command line both give.
+// Package restoreadvice has the advice about a restore, with commands that the command line accepts.
 package restoreadvice
 
 import (

@@ -132,7 +132,7 @@ func TestKeyThatRunsElsewhereIsNotDisclosed(t *testing.T) {
 
 func TestPauseWithholdsKeystores(t *testing.T) {
 	t.Parallel()
-	for _, level := range []uint32{fsm.NetworkChangeLevel, fsm.FeatureLevel} {
+	for _, level := range []uint32{fsm.DefaultsLevel, fsm.FeatureLevel} {
 		h := withHistory(t)
 		h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: level}))
 		key := h.assignKeys("files", "u1", 1).Keys[0]

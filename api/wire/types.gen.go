@@ -3037,7 +3037,7 @@ type Event struct {
 	// Title The action in words.
 	Title string `json:"title"`
 
-	// Unchanged The event changed nothing: it records a refusal, a download or a backup. A controller need not reconcile after it. Absent for a change, and before 0.12.0.
+	// Unchanged The event changed nothing: it records a refusal, a download or a backup. A controller need not reconcile after it. Absent for a change.
 	Unchanged bool `json:"unchanged,omitempty,omitzero"`
 }
 
@@ -3729,7 +3729,7 @@ type LogicalCloudSpec struct {
 	// Identities Ties users, by name, to people who sign in to get their kubeconfigs. Such a user gets tokens of at most an hour, and no certificate or access token. An update without this field keeps the identities of the remaining users, and `{}` removes all.
 	Identities map[string]CloudIdentity `json:"identities,omitzero"`
 
-	// KeepNamespace With `true`, no removal of the cloud deletes its namespace. With `false`, a removal deletes it even if it has volume claims; below feature level 14, `false` only clears `true`. Without a value, a namespace with volume claims is kept. It holds at once, without `update`. A request without this field leaves a stored `true`, and clears a stored `false`.
+	// KeepNamespace With `true`, no removal of the cloud deletes its namespace. With `false`, a removal deletes it even if it has volume claims. Without a value, a namespace with volume claims is kept. It holds at once, without `update`. A request without this field leaves a stored `true`, and clears a stored `false`.
 	KeepNamespace *bool `json:"keepNamespace,omitempty"`
 
 	// KeyAlgorithm Algorithm of the private key, which all clusters of the cloud share. The default is ECDSA-P256.
@@ -6581,7 +6581,7 @@ type TerminateLogicalCloudParams struct {
 	// KeepNamespace Keep the namespace with its content in every cluster that the cloud leaves. With it, `terminate` is also accepted while the cloud is Terminating.
 	KeepNamespace KeepNamespace `form:"keepNamespace,omitempty" json:"keepNamespace,omitempty,omitzero"`
 
-	// DeleteNamespace Delete the namespace even if it has volume claims, in every cluster that the cloud leaves. A namespace that an operator asked to keep, that another cloud uses, or that Keysteward did not create still stays. With it, `terminate` is also accepted while the cloud is Terminating. Needs feature level 14.
+	// DeleteNamespace Delete the namespace even if it has volume claims, in every cluster that the cloud leaves. A namespace that an operator asked to keep, that another cloud uses, or that Keysteward did not create still stays. With it, `terminate` is also accepted while the cloud is Terminating.
 	DeleteNamespace DeleteNamespace `form:"deleteNamespace,omitempty" json:"deleteNamespace,omitempty,omitzero"`
 }
 
@@ -6590,7 +6590,7 @@ type PreviewTerminationParams struct {
 	// KeepNamespace Keep the namespace with its content in every cluster that the cloud leaves. With it, `terminate` is also accepted while the cloud is Terminating.
 	KeepNamespace KeepNamespace `form:"keepNamespace,omitempty" json:"keepNamespace,omitempty,omitzero"`
 
-	// DeleteNamespace Delete the namespace even if it has volume claims, in every cluster that the cloud leaves. A namespace that an operator asked to keep, that another cloud uses, or that Keysteward did not create still stays. With it, `terminate` is also accepted while the cloud is Terminating. Needs feature level 14.
+	// DeleteNamespace Delete the namespace even if it has volume claims, in every cluster that the cloud leaves. A namespace that an operator asked to keep, that another cloud uses, or that Keysteward did not create still stays. With it, `terminate` is also accepted while the cloud is Terminating.
 	DeleteNamespace DeleteNamespace `form:"deleteNamespace,omitempty" json:"deleteNamespace,omitempty,omitzero"`
 }
 
@@ -6604,13 +6604,13 @@ type ListCloudTokensParamsConsistency string
 
 // UpdateLogicalCloudParams defines parameters for UpdateLogicalCloud.
 type UpdateLogicalCloudParams struct {
-	// AdoptNamespace `PROVIDER/CLUSTER/NAMESPACE`, or several separated by commas. The cloud gets its namespace in that cluster with all its content, although Keysteward did not create it for the project (`namespace-not-owned`). 403 for a caller with limits, unless its credential names the namespace. Needs feature level 14.
+	// AdoptNamespace `PROVIDER/CLUSTER/NAMESPACE`, or several separated by commas. The cloud gets its namespace in that cluster with all its content, although Keysteward did not create it for the project (`namespace-not-owned`). 403 for a caller with limits, unless its credential names the namespace.
 	AdoptNamespace string `form:"adoptNamespace,omitempty" json:"adoptNamespace,omitempty,omitzero"`
 
 	// KeepNamespace Keep the namespace with its content in every cluster that the cloud leaves. With it, `terminate` is also accepted while the cloud is Terminating.
 	KeepNamespace KeepNamespace `form:"keepNamespace,omitempty" json:"keepNamespace,omitempty,omitzero"`
 
-	// DeleteNamespace Delete the namespace even if it has volume claims, in every cluster that the cloud leaves. A namespace that an operator asked to keep, that another cloud uses, or that Keysteward did not create still stays. With it, `terminate` is also accepted while the cloud is Terminating. Needs feature level 14.
+	// DeleteNamespace Delete the namespace even if it has volume claims, in every cluster that the cloud leaves. A namespace that an operator asked to keep, that another cloud uses, or that Keysteward did not create still stays. With it, `terminate` is also accepted while the cloud is Terminating.
 	DeleteNamespace DeleteNamespace `form:"deleteNamespace,omitempty" json:"deleteNamespace,omitempty,omitzero"`
 }
 

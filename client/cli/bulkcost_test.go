@@ -146,11 +146,7 @@ func TestCommandsAboutFewKeysDoNotFetchAll(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	var size atomic.Int64
-	var isOld atomic.Bool
 	cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
-		if isOld.Load() && refuseAsOldServer(w, r) {
-			return true
-		}
 		cluster.Serve(node, countingWriter{w, &size}, r)
 		return true
 	}
@@ -166,35 +162,16 @@ func TestCommandsAboutFewKeysDoNotFetchAll(t *testing.T) {
 		"audit list --last 2 --no-headers -o json":               0,
 		"audit list --last 1 --action key. --no-headers -o json": 0,
 	} {
-		isOld.Store(false)
 		out, few := received(t, cluster, &size, line)
 		require.Less(t, few, all/3, line)
 		if lines > 0 {
 			require.Len(t, strings.Fields(out), lines, line)
 		}
-		isOld.Store(true)
-		require.Equal(t, out, at(cluster).prints(t, line), "%s, with old servers", line)
 	}
-	isOld.Store(false)
 	dir := newFolder(t)
 	dir.put("a.json", encrypted(t, foreignKey(t, 1)))
 	_, few := received(t, cluster, &size, "keys import "+dir.path+" --password-file "+passwordFile(t))
 	require.Less(t, few, all/3)
-}
-
-func refuseAsOldServer(w http.ResponseWriter, r *http.Request) bool {
-	if r.URL.Path == "/v1/keys/lookup" {
-		clienttest.Problem(w, http.StatusMethodNotAllowed, "method-not-allowed", "method not allowed")
-		return true
-	}
-	for _, name := range []string{"namespace", "pod", "last"} {
-		if r.URL.Query().Has(name) {
-			w.WriteHeader(http.StatusBadRequest)
-			fmt.Fprintf(w, `{"type":"invalid-field","status":400,"field":%q,"requestId":"1"}`, name)
-			return true
-		}
-	}
-	return false
 }
 
 type countingWriter struct {

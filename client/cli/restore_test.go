@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/api/restoreadvice"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/clienttest"
 )
@@ -211,65 +212,39 @@ func TestRestoreConfirmWaitsUnlessKeysSignElsewhere(t *testing.T) {
 	}
 }
 
-func TestRestoreConfirmAsksForAChoiceOfFeeRecipients(t *testing.T) {
-	t.Parallel()
-	for name, status := range map[string]wire.Restore{
-		"changed later": {FeeRecipientsDiffer: true},
-		"unknown order": {UnorderedFeeRecipients: []string{"acme"}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			status.Number = 1
-			status.Open = true
-			status.Disputes = []wire.RestoreChange{
-				{Kind: wire.RestoredPool, Name: "acme", Details: []string{"feeRecipient: 0x1 in the backup"}},
-				{Kind: wire.RestoredPool, Name: "beta", Details: []string{"namespaces: [] in the backup"}},
-			}
-			cluster := clienttest.Start(t, 1)
-			var sent []wire.RestoreWord
-			cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
-				var confirmation wire.RestoreWord
-				if json.NewDecoder(r.Body).Decode(&confirmation) != nil {
-					writeAnswer(w, status)
-					return true
-				}
-				sent = append(sent, confirmation)
-				w.WriteHeader(http.StatusNoContent)
-				return true
-			}
-			sh := at(cluster)
-			got := sh.run(t, "restore", "confirm", "--validators-stopped", "--wait", "--hold-deposits")
-			require.Equal(t, ExitFailure, got.code)
-			require.Contains(t, got.err, "fee recipient of pool acme is disputed")
-			require.Equal(t, ExitUsage, sh.run(t, "restore", "confirm", "--validators-stopped",
-				"--keep-fee-recipients", "--revert-fee-recipients").code)
-			require.Empty(t, sent)
-
-			for _, advice := range regexp.MustCompile(`"keysteward ([^"]+)"`).FindAllStringSubmatch(got.err, -1) {
-				sh.prints(t, advice[1])
-			}
-			require.Equal(t, []wire.RestoreWord{
-				{Number: 1, ValidatorsStopped: true, HoldDeposits: true, KeepFeeRecipients: true},
-				{Number: 1, ValidatorsStopped: true, HoldDeposits: true, RevertFeeRecipients: true},
-			}, sent)
-		})
-	}
-}
-
-func TestRestoreConfirmSaysHowToRevertWithALeaderOfTheLastRelease(t *testing.T) {
+func TestAdviceToChooseFeeRecipientsCanBeFollowed(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
+	var accepted []wire.RestoreWord
 	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
-		if r.Method == http.MethodGet {
+		var confirmation wire.RestoreWord
+		switch {
+		case json.NewDecoder(r.Body).Decode(&confirmation) != nil:
 			writeAnswer(w, wire.Restore{Number: 1, Open: true, FeeRecipientsDiffer: true})
-		} else {
-			clienttest.Problem(w, http.StatusBadRequest, "invalid-field", "revertFeeRecipients: unknown field")
+		case !confirmation.KeepFeeRecipients && !confirmation.RevertFeeRecipients:
+			advice := restoreadvice.Undecided([]string{"acme"}, confirmation)
+			clienttest.Problem(w, http.StatusConflict, "wrong-state", advice)
+		default:
+			accepted = append(accepted, confirmation)
+			w.WriteHeader(http.StatusNoContent)
 		}
 		return true
 	}
-	got := at(cluster).run(t, "restore", "confirm", "--validators-stopped", "--revert-fee-recipients")
+	sh := at(cluster)
+	got := sh.run(t, "restore", "confirm", "--validators-stopped", "--wait", "--hold-deposits")
 	require.Equal(t, ExitFailure, got.code)
-	require.Contains(t, got.err, "keysteward restore accept POOL")
+	require.Contains(t, got.err, "fee recipient of pool acme is disputed")
+	require.Equal(t, ExitUsage, sh.run(t, "restore", "confirm", "--validators-stopped",
+		"--keep-fee-recipients", "--revert-fee-recipients").code)
+	require.Empty(t, accepted)
+
+	for _, advice := range regexp.MustCompile(`"keysteward ([^"]+)"`).FindAllStringSubmatch(got.err, -1) {
+		sh.prints(t, advice[1])
+	}
+	require.Equal(t, []wire.RestoreWord{
+		{Number: 1, ValidatorsStopped: true, HoldDeposits: true, KeepFeeRecipients: true},
+		{Number: 1, ValidatorsStopped: true, HoldDeposits: true, RevertFeeRecipients: true},
+	}, accepted)
 }
 
 func TestStoredBackupsAreListedAndRestored(t *testing.T) {

@@ -20,11 +20,11 @@ import (
 
 func TestChartHoldsNoLevelBelowTheFloor(t *testing.T) {
 	t.Parallel()
-	out, err := template(t, "--set=maxFeatureLevel=12")
+	out, err := template(t, "--set=maxFeatureLevel=13")
 	require.Error(t, err)
-	require.Contains(t, out, "does not work below level 13")
-	_, text := rendered(t, "--set=maxFeatureLevel=13")
-	require.Contains(t, text, `KEYSTEWARD_MAX_FEATURE_LEVEL: "13"`)
+	require.Contains(t, out, "does not work below level 14")
+	_, text := rendered(t, "--set=maxFeatureLevel=14")
+	require.Contains(t, text, `KEYSTEWARD_MAX_FEATURE_LEVEL: "14"`)
 }
 
 // The real controller of StatefulSets replaces the pods. The test plays the kubelet: as in package
@@ -36,7 +36,7 @@ func TestManualReplacesAllPodsOfAClusterBelowTheFloor(t *testing.T) {
 	a.admin, err = kubernetes.NewForConfig(a.cluster.Admin)
 	require.NoError(t, err)
 	r := release{api: a, namespace: "keysteward"}
-	const lastBelowFloor = "0e37afa7" // 0.10.0
+	const lastBelowFloor = "a4fc60b5" // 0.11.0
 	r.helm(t, "install", releasedChart(t, lastBelowFloor, chart), "--create-namespace", "--set=image.tag=old")
 	for _, pod := range r.awaitTags(t, "old", "old", "old") {
 		pod.Status.Phase = corev1.PodRunning

@@ -90,7 +90,7 @@ func checkMajoritySupportsFloor(members []node.Peer) error {
 		return nil
 	}
 	return fmt.Errorf(
-		"%w, and raising it to %d needs a majority of the voters, but these are unreachable or older than 0.11.0: %s; stop all members and start them with this version, or upgrade to 0.11.0 first (docs/runbook.md#the-feature-level-is-too-low)",
+		"%w, and raising it to %d needs a majority of the voters, but these are unreachable or older than 0.12.0: %s; stop all members and start them with this version, or upgrade to 0.12.0 first (docs/runbook.md#the-feature-level-is-too-low)",
 		node.ErrBelowFloor,
 		node.MinFeatureLevel,
 		strings.Join(lacking, ", "),

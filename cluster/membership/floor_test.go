@@ -22,15 +22,15 @@ func TestFloorNeedsAMajorityOfTheVoters(t *testing.T) {
 		voters, others []uint32
 		want           bool
 	}{
-		"a single node":          {[]uint32{14}, nil, true},
-		"two of three":           {[]uint32{14, 14, 7}, nil, true},
-		"0.11.0 counts":          {[]uint32{14, 13, 0}, nil, true},
-		"one of three":           {[]uint32{14, 12, 0}, nil, false},
-		"two of four":            {[]uint32{14, 14, 12, 12}, nil, false},
-		"two of five":            {[]uint32{14, 14, 12, 12, 0}, nil, false},
-		"three of five":          {[]uint32{14, 14, 14, 12, 0}, nil, true},
-		"new non-voters":         {[]uint32{14, 12, 12}, []uint32{14, 14}, false},
-		"old or dead non-voters": {[]uint32{14}, []uint32{12, 0}, true},
+		"a single node":          {[]uint32{15}, nil, true},
+		"two of three":           {[]uint32{15, 15, 7}, nil, true},
+		"0.12.0 counts":          {[]uint32{15, 14, 0}, nil, true},
+		"one of three":           {[]uint32{15, 13, 0}, nil, false},
+		"two of four":            {[]uint32{15, 15, 13, 13}, nil, false},
+		"two of five":            {[]uint32{15, 15, 13, 13, 0}, nil, false},
+		"three of five":          {[]uint32{15, 15, 15, 13, 0}, nil, true},
+		"new non-voters":         {[]uint32{15, 13, 13}, []uint32{15, 15}, false},
+		"old or dead non-voters": {[]uint32{15}, []uint32{13, 0}, true},
 	} {
 		var members []node.Peer
 		for i, level := range slices.Concat(tc.voters, tc.others) {
@@ -88,7 +88,7 @@ func TestOnlyAMajorityRaisesAnOldClusterToTheFloor(t *testing.T) {
 		eventually(t, "a new member is elected, and says what to do", func() bool {
 			_ = leader(t, list[2:]...).node.TransferLeadership(t.Context(),
 				func(id string) bool { return id == first.node.ID() })
-			return first.journal.Has("stop all members and start them with this version, or upgrade to 0.11.0 first")
+			return first.journal.Has("stop all members and start them with this version, or upgrade to 0.12.0 first")
 		})
 		old := leader(t, list[2:]...)
 		never(t, func() bool { return first.node.Leads() || old.level() != fsm.GateLevel }, 10*time.Second, time.Second)

@@ -62,7 +62,7 @@ func (o *nodeOptions) checkMaxFeatureLevel() error {
 		return nil
 	}
 	return fmt.Errorf(
-		"--max-feature-level %d: this version does not work below level %d; set at least that or remove the flag, or stay with 0.11.0 while you need a way back to an earlier version",
+		"--max-feature-level %d: this version does not work below level %d; set at least that or remove the flag, or stay with 0.12.0 while you need a way back to an earlier version",
 		o.maxFeatureLevel,
 		node.MinFeatureLevel,
 	)

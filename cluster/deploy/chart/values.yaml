@@ -77,7 +77,7 @@ maxKeysPerPod: 1000
 # no limit. auto: on mainnet 10 for callers other than admins, and no limit on other networks.
 maxExitsPerDay: auto
 # Holds the feature level, so that an upgrade can be taken back (docs/operate/upgrades.md). At
-# least 13, or 0 for no limit.
+# least 14, or 0 for no limit.
 maxFeatureLevel: 0
 # Requests per second and caller. 0: no limit.
 rateLimit: 500

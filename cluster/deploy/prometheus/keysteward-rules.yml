@@ -125,7 +125,7 @@ groups:
             must act.'
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: 'Deposits wait: {{ $labels.reason }}'
-        expr: max by (cluster, namespace, job, reason) (keysteward_deposits_waiting{job!="",reason!~"insufficient-funds|daily-limit|deposits-off|deposits-unconfigured|paid-by-others"})
+        expr: max by (cluster, namespace, job, reason) (keysteward_deposits_waiting{job!="",reason!~"insufficient-funds|daily-limit|deposits-off|deposits-unconfigured"})
           == 1
         for: 1h
         keep_firing_for: 2m

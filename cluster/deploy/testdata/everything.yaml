@@ -5,7 +5,7 @@ witness: {leaseDuration: 5m}
 allowedNamespaces: [validators, more]
 network: {name: hoodi}
 signer: {enabled: true, operations: true, confirmAttestations: 2, confirmMode: strict}
-maxFeatureLevel: 13
+maxFeatureLevel: 14
 beaconApi: [http://beacon-0:5052, http://beacon-1:5052]
 beaconApiSecret: {name: beacon, urlsKey: urls, headersKey: lines}
 deposits:

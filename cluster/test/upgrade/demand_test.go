@@ -3,7 +3,6 @@
 package upgrade
 
 import (
-	"slices"
 	"testing"
 	"time"
 
@@ -17,12 +16,11 @@ import (
 // The daily limit of deposits keeps the requests pending while the nodes are upgraded.
 func TestUpgradeKeepsPendingRequestsAndTakesNoKey(t *testing.T) {
 	t.Parallel()
-	lastWithoutLosses := releases[slices.IndexFunc(releases, release.countsLosses)-1]
-	r := newRolling(t, lastWithoutLosses, "KEYSTEWARD_MAX_DEPOSITS_PER_DAY=5")
+	r := newRolling(t, releases[len(releases)-1], "KEYSTEWARD_MAX_DEPOSITS_PER_DAY=5")
 	growing := r.keysOf("growing", 2)
 	reduced := r.keysOf("reduced", 3)
 	r.retire(reduced[0])
-	wanted := map[string]int64{"growing": 3, "reduced": 3, "waiting": 2}
+	wanted := map[string]int64{"growing": 3, "waiting": 2}
 	requirePending := func() {
 		t.Helper()
 		for pod, n := range wanted {
@@ -31,6 +29,7 @@ func TestUpgradeKeepsPendingRequestsAndTakesNoKey(t *testing.T) {
 			require.NoError(t, err, pod)
 			require.NotNil(t, pending, pod)
 		}
+		require.Equal(t, reduced[1:], r.keysOf("reduced", 3), "the lost key is not waited for")
 		require.Equal(t, map[string][]string{"growing": growing, "reduced": reduced[1:]}, r.heldKeys())
 	}
 	requirePending()
@@ -49,17 +48,17 @@ func TestUpgradeKeepsPendingRequestsAndTakesNoKey(t *testing.T) {
 		r.restart(i)
 	}
 	for pod, n := range wanted {
-		require.Len(t, r.keysOf(pod, n), int(n), "%s: only losses from level 14 on count", pod)
+		require.Len(t, r.keysOf(pod, n), int(n), pod)
 	}
 	require.Subset(t, r.heldKeys()["growing"], growing)
-	require.Subset(t, r.heldKeys()["reduced"], reduced[1:])
+	require.Equal(t, reduced[1:], r.keysOf("reduced", 3), "a key that was lost before the upgrade is not bought")
 
 	r.retire(reduced[1])
-	require.Len(t, r.keysOf("reduced", 3), 2, "a key that is lost now is not bought again")
+	require.Len(t, r.keysOf("reduced", 3), 1, "a key that is lost now is not bought again")
 	r.requireOneDepositPerKey()
 	deposits, err := r.client.DepositPage(t.Context(), "", "")
 	require.NoError(t, err)
-	require.Len(t, deposits.Deposits, 9)
+	require.Len(t, deposits.Deposits, 8)
 }
 
 // keysOf asks for n keys, and returns those that the pod gets.

@@ -71,15 +71,15 @@ func upgradeFromBelowTheFloor(t *testing.T, from release) {
 	require.NoError(t, r.nodes.AwaitReady(t.Context()))
 }
 
-// Members of 0.11.0 support the floor, whatever level their flag holds.
+// Members of 0.12.0 support the floor, whatever level their flag holds.
 func TestRollingUpgradeOfAClusterThatIsHeldBelowTheFloor(t *testing.T) {
 	t.Parallel()
 	from := releases[slices.IndexFunc(releases, func(r release) bool { return !r.isBelowFloor() })]
-	r := newRolling(t, from, "KEYSTEWARD_MAX_FEATURE_LEVEL=12")
-	r.awaitLevel(12)
+	r := newRolling(t, from, "KEYSTEWARD_MAX_FEATURE_LEVEL=13")
+	r.awaitLevel(13)
 	r.replace(2, r.newer)
-	r.awaitExit(2, "--max-feature-level 12: this version does not work below level 13")
-	require.Equal(t, 12, r.level())
+	r.awaitExit(2, "--max-feature-level 13: this version does not work below level 14")
+	require.Equal(t, 13, r.level())
 
 	r.nodes.Env = nil
 	require.NoError(t, r.nodes.StartNode(t.Context(), 2))
@@ -135,7 +135,7 @@ func (r *rolling) requireRefusesClients(i int, from release) {
 	for _, url := range urls {
 		require.Eventually(r.t, func() bool {
 			status, body := fetch(r.t.Context(), r.nodes, url)
-			return status >= http.StatusInternalServerError && strings.Contains(body, "upgrade to 0.11.0 first")
+			return status >= http.StatusInternalServerError && strings.Contains(body, "upgrade to 0.12.0 first")
 		}, patience, 50*time.Millisecond, url)
 	}
 	status, body := fetch(r.t.Context(), r.nodes, r.nodes.API(i)+"/readyz")

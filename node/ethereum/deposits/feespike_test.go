@@ -121,8 +121,6 @@ func TestOverpricedChangeIsSignedAgainAfterTheUpgrade(t *testing.T) {
 	s.planChange("x", topUpOf(key, 5))
 	refused := s.signChangeAt("x", 1201)
 	s.Ask("b", 1)
-	s.completeChange("x", fsmpb.StakeChange_STATE_PENDING)
-	require.Contains(t, s.Detail(), "upgrade all members")
 
 	s.RaiseFeatureLevel()
 	s.spike(1100)

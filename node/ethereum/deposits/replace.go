@@ -118,11 +118,6 @@ func (it *depositIteration) replacementFees(d transaction) (fees, *waiting.Reaso
 // loweredFees returns the fees that replace an overpriced attempt. They outbid the newest attempt
 // that is not overpriced, because execution clients may still have that one.
 func (it *depositIteration) loweredFees(d transaction, limit feeLimit) (fees, *waiting.Reason) {
-	if !it.view.MayLowerFeeCaps() {
-		return fees{}, waiting.For(waiting.SendRefused, "%s (nonce %d) offers more than 1 ETH for its gas, which "+
-			"go-ethereum and Besu refuse: upgrade all members, and it is signed again with a lower fee cap",
-			describeTransaction(d), d.GetAttempts()[0].GetNonce())
-	}
 	// While no lower cap can be included, the overpriced attempt is the better one: some clients
 	// accept it.
 	if _, w := feesNow(it.chain, limit); w != nil {

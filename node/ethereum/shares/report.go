@@ -36,9 +36,6 @@ type Report struct {
 	// IsSlowed means that the caller has used up her allowance of audit records. The node that
 	// received the report sets it.
 	IsSlowed bool `json:"isSlowed,omitempty"`
-	// SendsBlocks is always set by the node that received the report. Without it, a leader of 0.11.0
-	// does not judge the pod's blocks.
-	SendsBlocks bool `json:"sendsBlocks,omitempty"`
 }
 
 // ClientFindings is what a pod's signer-proxy has found out about its validator client, as in

@@ -18,7 +18,7 @@ import (
 
 func TestScalingMissesNoDuty(t *testing.T) {
 	t.Parallel()
-	for _, level := range []uint32{fsm.NetworkChangeLevel, fsm.FeatureLevel} {
+	for _, level := range []uint32{fsm.DefaultsLevel, fsm.FeatureLevel} {
 		for copies := 1; copies <= 2; copies++ {
 			w := newPool(t, 24, uint32(copies), level).withPods(2)
 			third := w.join()
@@ -77,7 +77,7 @@ func TestDeadPodLosesItsShare(t *testing.T) {
 
 func TestClientThatCannotSignTakesNothing(t *testing.T) {
 	t.Parallel()
-	for _, level := range []uint32{fsm.NetworkChangeLevel, fsm.FeatureLevel} {
+	for _, level := range []uint32{fsm.DefaultsLevel, fsm.FeatureLevel} {
 		w := newPool(t, 24, 1, level).withPods(2)
 		bad := w.join()
 		bad.broken = true

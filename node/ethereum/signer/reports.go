@@ -34,7 +34,6 @@ type shareAnswer struct {
 func (s *Signer) Share(ctx context.Context, r *shares.Report) (shares.Share, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
-	r.SendsBlocks = true
 	s.clients.recordFindings(time.Now(), r.Pod, r.Client)
 	r.Client = shares.ClientFindings{}
 	var got shareAnswer

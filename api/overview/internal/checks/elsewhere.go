@@ -10,7 +10,6 @@ import (
 	"github.com/keysteward/keysteward/api/overview/internal/scope"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/shell"
 )
 
 var KeyRunsElsewhere = &Kind{
@@ -18,26 +17,6 @@ var KeyRunsElsewhere = &Kind{
 	Alert: "KeystewardKeyRunsElsewhere", Runbook: "a-key-runs-elsewhere",
 	When: "a key [signed outside the cluster](../validators/duties.md#keys-that-run-elsewhere), or a " +
 		"[restore](../operate/restores.md#decide-disputes) has paused a key that may run elsewhere",
-}
-
-var unpausedElsewhere = Check{Kinds: []*Kind{KeyRunsElsewhere}, Find: unpausedElsewhereItems}
-
-// unpausedElsewhereItems has items only during a rolling upgrade from 0.11.0.
-func unpausedElsewhereItems(f *facts.Facts) (items []Item) {
-	if f.Chain == nil {
-		return nil
-	}
-	for pool, n := range f.Chain.ElsewhereByPool {
-		items = append(items, Item{
-			Kind: KeyRunsElsewhere, Scope: scope.KeysOfPool(pool),
-			Title: "Many keys of pool " + pool + " run elsewhere",
-			Text: fmt.Sprintf("%d keys signed in epoch %d, but not through this cluster. "+
-				"The leader runs an older version, and has paused none of them.", n, f.Chain.Epoch),
-			Action:  "Pause signing, and stop the other validator client.",
-			Command: "keysteward pause " + shell.Join("--pool", pool) + " --reason 'keys run elsewhere'",
-		})
-	}
-	return items
 }
 
 var signedInQuarantine = Check{Kinds: []*Kind{KeyRunsElsewhere}, Find: signedInQuarantineItems}

@@ -40,7 +40,6 @@ var table = []*Check{
 	&paidAfterRetirement,
 	&retiredKeys,
 	&slashedKeys,
-	&unpausedElsewhere,
 	&signedInQuarantine,
 	&pausedSigning,
 	&liftedBans,

@@ -5,12 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/keysteward/keysteward/api/restoreadvice"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
@@ -143,11 +141,8 @@ func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 			KeepFeeRecipients:   f.keepFeeRecipients,
 			RevertFeeRecipients: f.revertFeeRecipients,
 		}
-		if err := checkFeeRecipients(before, confirmation); err != nil {
-			return err
-		}
 		if err := f.confirm(ctx, cmd, a, c, confirmation); err != nil {
-			return f.explain(err)
+			return err
 		}
 	}
 	f.Done(cmd, kit.Fields{"confirmed": before.Number, "depositsHeld": held || f.holdDeposits}, "%s", result)
@@ -164,33 +159,6 @@ func (f *restoreConfirmFlags) restoreToConfirm(ctx context.Context, c *client.Cl
 			"of this cluster unless keysteward assignments lists it for that pod")
 	}
 	return r, err
-}
-
-// checkFeeRecipients refuses a confirmation that leaves a disputed fee recipient undecided. A
-// leader of an older version would accept it, and return to the backup's address.
-func checkFeeRecipients(r wire.Restore, confirmation wire.RestoreWord) error {
-	disputed := r.FeeRecipientsDiffer || len(r.UnorderedFeeRecipients) > 0
-	if !disputed || confirmation.KeepFeeRecipients || confirmation.RevertFeeRecipients {
-		return nil
-	}
-	var pools []string
-	for _, d := range r.Disputes {
-		if slices.ContainsFunc(d.Details, func(line string) bool { return strings.HasPrefix(line, "feeRecipient:") }) {
-			pools = append(pools, d.Name)
-		}
-	}
-	return errors.New("the restore is not confirmed: " + restoreadvice.Undecided(pools, confirmation))
-}
-
-// explain says what to do if the leader does not know --revert-fee-recipients.
-func (f *restoreConfirmFlags) explain(err error) error {
-	if f.revertFeeRecipients && client.IsType(err, "invalid-field") {
-		return fmt.Errorf(
-			"%w: with a leader of 0.11.0, run keysteward restore accept POOL for each disputed pool, and confirm without --revert-fee-recipients",
-			err,
-		)
-	}
-	return err
 }
 
 // restorePoll is how often "restore confirm --wait" checks whether the restore can be confirmed.

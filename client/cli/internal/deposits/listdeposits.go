@@ -3,7 +3,6 @@ package deposits
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -64,10 +63,6 @@ func (l *listing) deposits(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	if err != nil {
 		return err
 	}
-	all.Deposits, err = l.depositsOfPods(ctx, c, all.Deposits)
-	if err != nil {
-		return err
-	}
 	kit.WatchFor(cmd.OutOrStdout(), all.Waiting.Code)
 	return l.Print(cmd.OutOrStdout(), all, func(g *kit.Grid) {
 		g.HeaderWithPool("PUBLIC KEY", "STATE", "GWEI", "NONCE", "BLOCK", "TRANSACTION")
@@ -87,26 +82,6 @@ func (l *listing) deposits(ctx context.Context, cmd *cobra.Command, c *client.Cl
 
 func (l *listing) pods() client.PodFilter {
 	return client.PodFilter{Namespace: l.OnlyNamespace, Pod: l.OnlyPod}
-}
-
-// depositsOfPods returns the deposits whose keys belong to the pods that --namespace and --pod
-// select. The servers may have sent others too.
-func (l *listing) depositsOfPods(ctx context.Context, c *client.Client, all []wire.Deposit) ([]wire.Deposit, error) {
-	if l.OnlyNamespace == "" && l.OnlyPod == "" {
-		return all, nil
-	}
-	selected := make(map[string]bool)
-	err := kit.ForEachPage(func(cursor string) (string, error) {
-		page, err := c.Pool(l.OnlyPool).KeyPageOfPods(ctx, l.pods(), "", cursor)
-		for _, key := range page.Keys {
-			selected[key.Pubkey] = l.HasKey(key)
-		}
-		return page.NextCursor, err
-	})
-	if err != nil {
-		return nil, err
-	}
-	return slices.DeleteFunc(all, func(d wire.Deposit) bool { return !selected[d.Pubkey] }), nil
 }
 
 func (l *listing) deposit(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {

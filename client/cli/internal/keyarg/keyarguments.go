@@ -94,8 +94,6 @@ type keyLookup struct {
 	derived map[string]string
 	// seed has the keys of the ranges that loadSeed was last given.
 	seed *seedKeys
-	// all has all keys, if the servers cannot select any.
-	all []wire.Key
 }
 
 func (l *keyLookup) close() {

@@ -2,7 +2,6 @@ package keyarg
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"iter"
 	"maps"
@@ -11,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -106,23 +104,15 @@ func mergeRanges(ranges []wire.SeedRange) (merged []wire.SeedRange) {
 	return merged
 }
 
-// find returns at least the selected keys, sorted by public key.
+// find returns the selected keys, sorted by public key.
 func (l *keyLookup) find(selection wire.KeySelection) ([]wire.Key, error) {
 	if selection.Len() == 0 {
 		return nil, nil
 	}
-	if l.all != nil {
-		return l.all, nil
-	}
 	if err := l.connect(); err != nil {
 		return nil, err
 	}
-	keys, err := collect(l.client.FindKeys(l.cmd.Context(), selection))
-	if !errors.Is(err, client.ErrOldServers) {
-		return keys, err
-	}
-	l.all, err = collect(l.client.Keys(l.cmd.Context(), ""))
-	return l.all, err
+	return collect(l.client.FindKeys(l.cmd.Context(), selection))
 }
 
 func collect(all iter.Seq2[wire.Key, error]) (keys []wire.Key, _ error) {

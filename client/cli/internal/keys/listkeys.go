@@ -72,9 +72,7 @@ func (l *keyListing) keys(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	all := wire.KeyPage{Keys: []wire.Key{}}
 	err = kit.ForEachPage(func(cursor string) (string, error) {
 		page, err := c.Pool(l.OnlyPool).KeyPageOfPods(ctx, ofPods, wire.KeyState(l.State), cursor)
-		page.Keys = slices.DeleteFunc(page.Keys, func(key wire.Key) bool {
-			return !l.HasKey(key) || !hasCredentials(key)
-		})
+		page.Keys = slices.DeleteFunc(page.Keys, func(key wire.Key) bool { return !hasCredentials(key) })
 		all.Keys = append(all.Keys, page.Keys...)
 		all.Counts = page.Counts
 		return page.NextCursor, err

@@ -116,14 +116,6 @@ func (l *Listing) HasPod(namespace, pod string) bool {
 	return l.InNamespace(namespace) && (l.OnlyPod == "" || l.OnlyPod == pod)
 }
 
-// HasKey reports whether a key passes the filters --namespace and --pod. It passes if a matching
-// pod has the key or has reserved it.
-func (l *Listing) HasKey(key wire.Key) bool {
-	namespace, pod, _ := strings.Cut(key.ReservedBy, "/")
-	matches := func(p wire.Pod) bool { return l.HasPod(p.Namespace, p.Pod) }
-	return l.HasPod(namespace, pod) || slices.ContainsFunc(PodsOf(key), matches)
-}
-
 // PodsOf returns the pods that serve a key. If the server sent no such list, it returns the key's
 // holder. That happens for a key in quarantine.
 func PodsOf(key wire.Key) []wire.Pod {

@@ -2,7 +2,6 @@ package pods
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -53,9 +52,6 @@ func (f *clearLostFlags) run(ctx context.Context, cmd *cobra.Command, c *client.
 		return err
 	}
 	all, err := c.LostKeys(ctx)
-	if client.IsType(err, client.TypeNotFound) {
-		return fmt.Errorf("%w: servers of 0.11.0 do not count lost keys: upgrade all members", err)
-	}
 	if err != nil {
 		return err
 	}

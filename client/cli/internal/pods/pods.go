@@ -258,7 +258,7 @@ func describePod(
 }
 
 func lostKeysRows(g *kit.Grid, lost []wire.LostKeys, err error) {
-	if err != nil && !client.IsType(err, client.TypeNotFound) { // Servers of 0.11.0 count none.
+	if err != nil {
 		g.Note("Lost keys are unknown: %s", describe.WhyUnknown(err))
 	}
 	for _, l := range lost {

@@ -51,8 +51,8 @@ KEYSTEWARD_CONFIRM_MODE: {{ ($.Values.signer).confirmMode | default "enforce" | 
 KEYSTEWARD_LOGICAL_CLOUDS: "off"
 {{- end }}
 {{- with .Values.maxFeatureLevel }}
-{{- if lt (int .) 13 }}
-{{- fail (printf "maxFeatureLevel %d: this version does not work below level 13; set at least that or 0, or stay with 0.11.0 while you need a way back to an earlier version" (int .)) }}
+{{- if lt (int .) 14 }}
+{{- fail (printf "maxFeatureLevel %d: this version does not work below level 14; set at least that or 0, or stay with 0.12.0 while you need a way back to an earlier version" (int .)) }}
 {{- end }}
 KEYSTEWARD_MAX_FEATURE_LEVEL: {{ . | quote }}
 {{- end }}

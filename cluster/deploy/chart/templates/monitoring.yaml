@@ -278,9 +278,8 @@ their severity. If a row has an expr, that reports their cause, and the codes fi
     annotations:
       summary: Funding account balance is too low
       description: Deposits wait. `keysteward deposits list` shows the missing amount.
-  # Only 0.11.0 reports paid-by-others, for which no deposit waits.
   - alert: KeystewardDepositsWait
-    expr: max by ({{ $cluster }}, reason) (keysteward_deposits_waiting{ {{- $own }},reason!~"insufficient-funds|daily-limit|deposits-off|deposits-unconfigured|paid-by-others"}) == 1
+    expr: max by ({{ $cluster }}, reason) (keysteward_deposits_waiting{ {{- $own }},reason!~"insufficient-funds|daily-limit|deposits-off|deposits-unconfigured"}) == 1
     for: 1h
     labels: {severity: warning}
     annotations:

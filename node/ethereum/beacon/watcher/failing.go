@@ -24,7 +24,7 @@ const (
 )
 
 // Missing says which keys of a [Group] have missed several epochs in a row. Members of different
-// versions exchange it, and versions before 0.11.0 do not report it.
+// versions exchange it.
 type Missing struct {
 	// Since is the start of the first epoch that the failing keys missed, or zero if that is
 	// unknown.

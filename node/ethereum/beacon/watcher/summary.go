@@ -197,9 +197,6 @@ type Summary struct {
 	Pools []Group   `json:"pools,omitempty"`
 	// Pods is sorted so that the pods with the most failing keys come first.
 	Pods []Group `json:"pods,omitempty"`
-	// ElsewhereByPool is set only by a leader of 0.11.0, which pauses at most 64 keys of a pool. It
-	// counts the keys that signed outside the cluster in that epoch, and were left unpaused.
-	ElsewhereByPool map[string]int `json:"elsewhereByPool,omitempty"`
 	// Hours, Missed, WithoutPayload and Mispaid cover a day, and have the oldest first.
 	Hours          []Hour     `json:"hours,omitempty"`
 	Missed         []Proposal `json:"missed,omitempty"`
