@@ -3,6 +3,7 @@ package signer
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -10,43 +11,75 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// explainLate changes the reason of a refusal from fsm.Slashable to [LateRequest] if the request is
+// This file changes the reason of a refusal from fsm.Slashable to [LateRequest] if the request is
 // for a past duty, and was refused only because the key has already signed for a later duty. That
 // happens when requests wait during an outage, and arrive out of order. The request stays refused,
 // because the history does not say what else was signed for that duty.
+//
+// The leader explains its own refusals, because only it is sure to have the later signature. A node
+// that has just restarted can need longer to apply it than the request may wait.
+
+// explainLate returns the decisions of a command that this node has just applied as the leader.
+func (l *leaderClient) explainLate(c *fsmpb.DecideSignatures, decided fsm.SignatureDecisions) fsm.SignatureDecisions {
+	view := l.node.View()
+	explained := slices.Clone(decided)
+	i := 0
+	for _, r := range c.GetRequests() {
+		for _, s := range r.GetSigners() {
+			for _, pubkey := range s.GetPubkeys() {
+				if i < len(decided) && l.chain.mayBeLate(r, decided[i], c.GetPresentSlot()) &&
+					precedes(r, view.SigningHistory(pubkey)) {
+					explained[i] = refuseLate(r, decided[i])
+				}
+				i++
+			}
+		}
+	}
+	return explained
+}
+
+// explainLate explains a refusal that the leader has not explained: one that this node has found in
+// its own state, or one from a leader of 0.12.0.
 func (s *Signer) explainLate(ctx context.Context, pubkey validator.PublicKey, m *message.Message, err error) error {
 	refusal := finalRefusal(err)
-	if refusal == nil || refusal.Code != fsm.Slashable || !s.isPast(m) {
+	if refusal == nil {
 		return err
 	}
-	late := precedes(m, s.node.View().SigningHistory(pubkey[:]))
-	// The leader's refusal can arrive before this node has applied the later signature.
-	if !late && s.Update(ctx) == nil {
-		late = precedes(m, s.node.View().SigningHistory(pubkey[:]))
-	}
-	if !late {
+	r := requestOf(m)
+	if !s.chain.mayBeLate(r, refusal, s.chain.slot(s.clock.Now())) {
 		return err
 	}
-	return refusedError(&fsm.Refusal{Code: LateRequest, Detail: fmt.Sprintf(
-		"the request for slot %d arrived after a request for a later slot: "+
-			"%s", slotOf(m), refusalError{refusal}.Error())})
-}
-
-func (s *Signer) isPast(m *message.Message) bool {
-	present := s.chain.slot(s.clock.Now())
-	if m.Attestation != nil {
-		return m.Attestation.Target < present/uint64(s.chain.SlotsPerEpoch) //nolint:gosec // positive
+	isLate := func() bool { return precedes(r, s.node.View().SigningHistory(pubkey[:])) }
+	if isLate() || (s.Update(ctx) == nil && isLate()) {
+		return refusedError(refuseLate(r, refusal))
 	}
-	return slotOf(m) < present
+	return err
 }
 
-// precedes reports whether a correct validator client could have created m before the last message
+// mayBeLate reports whether a request is for a past duty, and was refused as slashable.
+func (c Chain) mayBeLate(r *fsmpb.SigningRequest, refusal *fsm.Refusal, presentSlot uint64) bool {
+	if refusal == nil || refusal.Code != fsm.Slashable {
+		return false
+	}
+	if a := r.GetAttestation(); a != nil {
+		return a.GetTarget() < presentSlot/uint64(c.SlotsPerEpoch) //nolint:gosec // positive
+	}
+	return r.GetBlock().GetSlot() < presentSlot
+}
+
+// precedes reports whether a correct validator client could have created r before the last message
 // in the key's signing history.
-func precedes(m *message.Message, h *fsmpb.SigningHistory) bool {
-	a := m.Attestation
+func precedes(r *fsmpb.SigningRequest, h *fsmpb.SigningHistory) bool {
+	a := r.GetAttestation()
 	if a == nil {
-		return slotOf(m) < h.GetBlock().GetSlot()
+		return r.GetBlock().GetSlot() < h.GetBlock().GetSlot()
 	}
 	last := h.GetAttestation()
-	return a.Source <= a.Target && a.Source <= last.GetSource() && a.Target < last.GetTarget()
+	return a.GetSource() <= a.GetTarget() && a.GetSource() <= last.GetSource() && a.GetTarget() < last.GetTarget()
+}
+
+func refuseLate(r *fsmpb.SigningRequest, slashable *fsm.Refusal) *fsm.Refusal {
+	return &fsm.Refusal{Code: LateRequest, Detail: fmt.Sprintf(
+		"the request for slot %d arrived after a request for a later slot: %s",
+		max(r.GetAttestationSlot(), r.GetBlock().GetSlot()), refusalError{slashable}.Error())}
 }

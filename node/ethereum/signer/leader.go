@@ -147,6 +147,7 @@ func (l *leaderClient) propose(ctx context.Context, c *fsmpb.DecideSignatures) (
 		if !ok {
 			return nil, fmt.Errorf("decide signatures: unexpected result %T", value)
 		}
+		decided = l.explainLate(c, decided)
 	}
 	list := make(fsm.SignatureDecisions, 0, keys)
 	for i := range keys {
