@@ -37,9 +37,6 @@ type keyJSON struct {
 	PublicKey    *validator.PublicKey `json:"pubkey"`
 	Blocks       []blockJSON          `json:"signed_blocks"`
 	Attestations []attestationJSON    `json:"signed_attestations"`
-	// Status appears only in responses of the keymanager API. In such a response, the data array
-	// has a status for each key instead of the key's history.
-	Status json.RawMessage `json:"status,omitempty"`
 }
 
 type blockJSON struct {

@@ -2,10 +2,6 @@ package signinghistory
 
 import (
 	"bytes"
-	"encoding/json"
-	"maps"
-	"slices"
-	"sync"
 
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -51,42 +47,14 @@ func (k Key) IsEmpty() bool {
 	return (k.Block == nil || k.Block.Slot == 0) && (k.Attestation == nil || k.Attestation.Target == 0)
 }
 
-// add merges an entry of the file into k. raw is the JSON text of that entry.
-func (k *Key) add(d keyJSON, raw []byte) error {
-	// Older versions of Teku wrote {} if nothing was signed, so an empty record is skipped. A
-	// record that lacks the slot or the epochs but has other values is an error, because it may
-	// describe a signature in an unknown format.
-	type members struct {
-		Blocks       []map[string]any `json:"signed_blocks"`
-		Attestations []map[string]any `json:"signed_attestations"`
+// merge adds what another entry of the file says about the key.
+func (k *Key) merge(other Key) {
+	if other.Block != nil {
+		k.addBlock(*other.Block)
 	}
-	records := sync.OnceValue(func() (all members) {
-		_ = json.Unmarshal(raw, &all) // The caller has already decoded the same text into d.
-		return all
-	})
-	for i, b := range d.Blocks {
-		if b.Slot != nil {
-			k.addBlock(Block{Slot: uint64(*b.Slot), Root: b.Root})
-		} else if hasValues(records().Blocks, i) {
-			return displayableErrorf("block %d of the entry has no slot", i+1)
-		}
+	if other.Attestation != nil {
+		k.addAttestation(*other.Attestation)
 	}
-	for i, a := range d.Attestations {
-		if a.Source != nil && a.Target != nil {
-			k.addAttestation(Attestation{Source: uint64(*a.Source), Target: uint64(*a.Target), Root: a.Root})
-		} else if hasValues(records().Attestations, i) {
-			return displayableErrorf("attestation %d of the entry lacks source_epoch or target_epoch", i+1)
-		}
-	}
-	return nil
-}
-
-func hasValues(records []map[string]any, i int) bool {
-	if i >= len(records) {
-		return true
-	}
-	values := slices.Collect(maps.Values(records[i]))
-	return slices.ContainsFunc(values, func(value any) bool { return value != nil })
 }
 
 func (k *Key) addBlock(b Block) {

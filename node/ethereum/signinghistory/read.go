@@ -13,8 +13,9 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// maxEntry is the maximum size of one entry in bytes. A year of attestations has about 16 MB.
-const maxEntry = 256 << 20
+// maxValue is the maximum size in bytes of a JSON value that is read as a whole. That matters only
+// for a history in a string. A year of one key's attestations has about 16 MB.
+const maxValue = 256 << 20
 
 // maxDepth limits how deeply a history may be nested in other JSON values.
 const maxDepth = 4
@@ -44,11 +45,11 @@ func Decode(raw []byte) (*File, error) { return Read(bytes.NewReader(raw)) }
 
 // Read reads a slashing protection file. It accepts numbers with or without quotes, and any
 // encoding that package textfile reads. Several entries for one key are merged. The file can have
-// any size, since only one entry is in memory at a time.
+// any size, since only one record is in memory at a time.
 //
 // It also reads API responses of validator clients that contain a history. A file may have several
 // histories of one chain, one after the other or in a list. Errors name the line.
-func Read(in io.Reader) (*File, error) { return read(in, maxEntry) }
+func Read(in io.Reader) (*File, error) { return read(in, maxValue) }
 
 func read(in io.Reader, limit int64) (*File, error) {
 	all := &merged{positions: make(map[validator.PublicKey]int)}
@@ -107,7 +108,7 @@ func newReader(text io.Reader, limit int64, into *merged) *reader {
 func (r *reader) Read(p []byte) (n int, err error) {
 	remaining := r.limit - (r.size - r.decoder.InputOffset())
 	if remaining <= 0 {
-		err = fmt.Errorf("an entry has more than %d bytes: export a pruned or minimal history", r.limit)
+		err = fmt.Errorf("a value has more than %d bytes: export a pruned or minimal history", r.limit)
 	}
 	for p = p[:min(int64(len(p)), remaining)]; n < len(p) && err == nil; {
 		var more int
@@ -218,7 +219,7 @@ func (r *reader) object(depth int) error {
 			wraps = true
 			err = r.next(depth + 1)
 		default:
-			err = r.decoder.Decode(new(json.RawMessage))
+			err = r.skip()
 		}
 		if err != nil {
 			return err
@@ -232,6 +233,8 @@ func (r *reader) object(depth int) error {
 	}
 	return nil
 }
+
+func (r *reader) skip() error { return r.decoder.Decode(new(json.RawMessage)) }
 
 // decode reads the next value into a struct, and then calls check.
 func (r *reader) decode(into any, check func(raw []byte) error) error {
@@ -251,8 +254,6 @@ func (r *reader) decode(into any, check func(raw []byte) error) error {
 		at = min(int(wrong.Offset), len(raw))
 	} else if ours, ok := errors.AsType[displayableError](err); ok {
 		at = bytes.Index(raw, []byte(ours.value))
-	} else if errors.Is(err, validator.ErrPublicKey) {
-		at = bytes.Index(raw, []byte(`"pubkey"`))
 	}
 	r.linesAhead = lineEnds(raw[max(0, at):])
 	return displayableError{error: withoutContent(err)}
@@ -274,48 +275,4 @@ func (r *reader) metadata() error {
 		r.root = m.Root
 		return nil
 	})
-}
-
-func (r *reader) entries(hasKeys *bool) error {
-	start, err := r.decoder.Token()
-	if err != nil || start == nil {
-		return err
-	}
-	if start != json.Delim('[') {
-		return displayableErrorf("the field data is not a list")
-	}
-	for n := 1; r.decoder.More(); n++ {
-		var entry keyJSON
-		err := r.decode(&entry, func(raw []byte) error {
-			switch {
-			case entry.Status != nil && entry.Blocks == nil && entry.Attestations == nil:
-				return nil
-			case entry.PublicKey == nil:
-				return displayableErrorf("it has no pubkey")
-			}
-			*hasKeys = true
-			return r.add(entry, raw)
-		})
-		if _, ours := errors.AsType[displayableError](err); ours {
-			return displayableErrorf("entry %d: %w", n, err)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	_, err = r.decoder.Token()
-	return err
-}
-
-func (m *merged) add(entry keyJSON, raw []byte) error {
-	place, again := m.positions[*entry.PublicKey]
-	if !again {
-		place = len(m.keys)
-		m.positions[*entry.PublicKey] = place
-		m.keys = append(m.keys, Key{PublicKey: *entry.PublicKey})
-	}
-	if err := m.keys[place].add(entry, raw); err != nil {
-		return displayableErrorf("key %s: %w", entry.PublicKey, err)
-	}
-	return nil
 }

@@ -33,14 +33,30 @@ func TestReadRejectsEveryTruncation(t *testing.T) {
 	}
 }
 
-func TestReadBoundsEntriesButNotTheFile(t *testing.T) {
+// The decoder may buffer only 1000 bytes here, so these lists are read record by record.
+func TestReadBoundsValuesButNotLists(t *testing.T) {
 	t.Parallel()
 	entry := func(blocks string) string { return `{"pubkey":"` + first + `","signed_blocks":[` + blocks + `]}` }
-	got, err := read(strings.NewReader(file(strings.Repeat(entry(`{"slot":1}`)+",", 1000)+entry(`{"slot":7}`))), 1000)
+	for _, entries := range []string{
+		strings.Repeat(entry(`{"slot":1}`)+",", 1000) + entry(`{"slot":7}`),
+		entry(strings.Repeat(`{"slot":1},`, 1000) + `{"slot":7}`),
+	} {
+		got, err := read(strings.NewReader(file(entries)), 1000)
+		require.NoError(t, err)
+		require.EqualValues(t, 7, got.Keys[0].Block.Slot)
+	}
+	_, err := read(strings.NewReader(strconv.Quote(file(entry(strings.Repeat(`{"slot":1},`, 100)+`{}`)))), 1000)
+	require.ErrorContains(t, err, "a value has more than 1000 bytes")
+}
+
+func TestPubkeyMayFollowTheRecords(t *testing.T) {
+	t.Parallel()
+	got, err := Decode([]byte(file(`{"pubkey":"` + second + `"},
+		{"signed_blocks":[{"slot":7},{"slot":null}],"signed_blocks":[{"slot":5}],"PubKey":"` + first + `"}`)))
 	require.NoError(t, err)
-	require.EqualValues(t, 7, got.Keys[0].Block.Slot)
-	_, err = read(strings.NewReader(file(entry(strings.Repeat(`{"slot":1},`, 100)+`{"slot":7}`))), 1000)
-	require.ErrorContains(t, err, "an entry has more than 1000 bytes")
+	require.Nil(t, got.Keys[0].Block)
+	require.Equal(t, first, got.Keys[1].PublicKey.String())
+	require.Equal(t, &Block{Slot: 7}, got.Keys[1].Block)
 }
 
 func TestReadAcceptsAnswersOfClients(t *testing.T) {
@@ -74,7 +90,9 @@ func TestErrorsNameTheLine(t *testing.T) {
 	for entries, line := range map[string]int{
 		"{\n\"pubkey\":\n'x'\n}":                                    3,
 		"{\n\"pubkey\":\"0x12\"\n}":                                 2,
-		"\n{\n\"signed_blocks\":[]\n}":                              2,
+		"\n{\n\"signed_blocks\":[]\n}":                              4,
+		"{\"signed_blocks\":[\n{},\n{\n\"height\":1}\n]}":           3,
+		"{\"signed_blocks\":[\n{},\n7\n]}":                          3,
 		"{\n\"signed_blocks\":\n7\n}":                               3,
 		"{\"signed_blocks\":[\n{\"slot\":1},\n{\"slot\":\"x\"}\n]}": 3,
 		`{"pubkey":"` + first + "\"}\n{\n\n}":                       2,

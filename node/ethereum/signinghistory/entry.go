@@ -1,0 +1,162 @@
+package signinghistory
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"strings"
+
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// This file reads the list of a history's entries, one record at a time. A decoded record can be
+// many times as large as its text, so no list of records is ever kept.
+
+// entry is what has been read of one element of the field data.
+type entry struct {
+	key                              Key
+	hasPubkey, hasRecords, hasStatus bool
+}
+
+// isStatus reports whether the entry is from a response of the keymanager API. Its field data has
+// a status for each key instead of the key's history.
+func (e *entry) isStatus() bool { return e.hasStatus && !e.hasRecords }
+
+// list calls element with the number of each element of the next value. found is false for null.
+func (r *reader) list(field string, element func(n int) error) (found bool, _ error) {
+	start, err := r.decoder.Token()
+	if err != nil || start == nil {
+		return false, err
+	}
+	if start != json.Delim('[') {
+		return false, displayableErrorf("the field %s is not a list", field)
+	}
+	for n := 1; r.decoder.More(); n++ {
+		if err := element(n); err != nil {
+			return false, err
+		}
+	}
+	_, err = r.decoder.Token()
+	return true, err
+}
+
+func (r *reader) entries(hasKeys *bool) error {
+	_, err := r.list("data", func(n int) error {
+		var e entry
+		err := r.entry(&e)
+		_, ours := errors.AsType[displayableError](err)
+		switch {
+		case ours && e.hasPubkey:
+			return displayableErrorf("entry %d: key %s: %w", n, e.key.PublicKey, err)
+		case ours:
+			return displayableErrorf("entry %d: %w", n, err)
+		case err == nil && !e.isStatus():
+			*hasKeys = true
+			r.add(e.key)
+		}
+		return err
+	})
+	return err
+}
+
+func (r *reader) entry(e *entry) error {
+	start, err := r.decoder.Token()
+	if err != nil {
+		return err
+	}
+	if start != json.Delim('{') {
+		return displayableErrorf("it is not a JSON object")
+	}
+	for r.decoder.More() {
+		name, err := r.decoder.Token()
+		if err == nil {
+			text, _ := name.(string)
+			err = r.field(e, strings.ToLower(text))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if _, err := r.decoder.Token(); err != nil {
+		return err
+	}
+	if !e.hasPubkey && !e.isStatus() {
+		return displayableErrorf("it has no pubkey")
+	}
+	return nil
+}
+
+func (r *reader) field(e *entry, name string) error {
+	var record func(k *Key, n int) error
+	switch name {
+	case "pubkey":
+		var pubkey *validator.PublicKey
+		return r.decode(&pubkey, func([]byte) error {
+			if e.hasPubkey = pubkey != nil; e.hasPubkey {
+				e.key.PublicKey = *pubkey
+			}
+			return nil
+		})
+	case "signed_blocks":
+		record = r.block
+	case "signed_attestations":
+		record = r.attestation
+	default:
+		e.hasStatus = e.hasStatus || name == "status"
+		return r.skip()
+	}
+	found, err := r.list(name, func(n int) error { return record(&e.key, n) })
+	e.hasRecords = e.hasRecords || found
+	return err
+}
+
+func (r *reader) block(k *Key, n int) error {
+	var b blockJSON
+	return r.decode(&b, func(raw []byte) error {
+		if b.Slot != nil {
+			k.addBlock(Block{Slot: uint64(*b.Slot), Root: b.Root})
+		} else if hasValues(raw) {
+			return displayableErrorf("block %d of the entry has no slot", n)
+		}
+		return nil
+	})
+}
+
+func (r *reader) attestation(k *Key, n int) error {
+	var a attestationJSON
+	return r.decode(&a, func(raw []byte) error {
+		if a.Source != nil && a.Target != nil {
+			k.addAttestation(Attestation{Source: uint64(*a.Source), Target: uint64(*a.Target), Root: a.Root})
+		} else if hasValues(raw) {
+			return displayableErrorf("attestation %d of the entry lacks source_epoch or target_epoch", n)
+		}
+		return nil
+	})
+}
+
+// hasValues reports whether a record, which is an object or null, has a value other than null.
+// Older versions of Teku wrote {} if nothing was signed, so an empty record is skipped. A record
+// that lacks the slot or the epochs but has other values may be a signature in an unknown format.
+func hasValues(record []byte) bool {
+	if !bytes.ContainsRune(record, ':') {
+		return false
+	}
+	tokens := json.NewDecoder(bytes.NewReader(record))
+	_, _ = tokens.Token() // The caller has checked the syntax.
+	for tokens.More() {
+		_, _ = tokens.Token()
+		if value, err := tokens.Token(); value != nil || err != nil {
+			return true
+		}
+	}
+	return false
+}
+
+func (m *merged) add(k Key) {
+	if place, again := m.positions[k.PublicKey]; again {
+		m.keys[place].merge(k)
+		return
+	}
+	m.positions[k.PublicKey] = len(m.keys)
+	m.keys = append(m.keys, k)
+}
