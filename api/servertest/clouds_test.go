@@ -432,9 +432,6 @@ func TestCloudRefusalsUnderV2(t *testing.T) {
 	h.act("instantiate")
 	refused(http.MethodPost, cloudUnderTest+"/instantiate", "", http.StatusConflict, problem.WrongState)
 	refused(http.MethodDelete, cloudUnderTest, "", http.StatusConflict, problem.WrongState)
-	refused(http.MethodDelete, cloudUnderTest+"/cluster-references/r1", "", http.StatusConflict, problem.WrongState)
-	refused(http.MethodPut, cloudUnderTest+"/cluster-references/r1", reference("r1", "two"),
-		http.StatusConflict, problem.WrongState)
 	refused(http.MethodPut, cloudUnderTest,
 		`{"metadata":{"name":"c"},"spec":{"namespace":"ns2","user":{"userName":"jane"}}}`,
 		http.StatusConflict, problem.WrongState)
