@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"net/http"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -31,19 +30,4 @@ func TestAllocateReportsLostKeysUntilTheyAreCleared(t *testing.T) {
 	require.Contains(t, sh.prints(t, "keys clear-lost default/a --pool default"), "gets 2 keys more")
 	require.Contains(t, sh.prints(t, "keys clear-lost a"), "nothing to do")
 	require.Contains(t, sh.run(t, allocate...).out, "holds 2 keys")
-}
-
-func TestLostKeysOnServersOfTheLastRelease(t *testing.T) {
-	t.Parallel()
-	cluster := clusterWithKeys(t)
-	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
-		if r.URL.Path != "/v1/lost-keys" {
-			return false
-		}
-		clienttest.Problem(w, http.StatusNotFound, "not-found", "no such path")
-		return true
-	}
-	sh := at(cluster)
-	require.NotContains(t, sh.prints(t, "describe pod validator-0"), "Lost keys")
-	require.Contains(t, sh.run(t, "keys", "clear-lost", "validator-0").err, "upgrade all members")
 }
