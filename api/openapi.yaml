@@ -81,12 +81,12 @@ paths:
         The pod gets its own keys back, otherwise free keys of the pool, otherwise new keys,
         for which the leader makes deposits. Repeating the request is safe: it replaces the
         pending one and never plans more keys than requested. `keys` is the total: a higher
-        number adds keys, a lower one takes none away. Where the cluster pays, the keys that
-        the pod has lost (`GET /v1/lost-keys`) are subtracted; if none remain, the request is
-        rejected (409 `no-keys-left`). If deposits are off and the pool has
-        too few free keys, the request is rejected (409 `pool-short`) and nothing is
-        assigned or reserved. While deposits wait for the Izar fork, such a request is answered
-        with 202 (`before-izar`), but not stored. A pod can omit its name and UID; if it sends
+        number adds keys, a lower one takes none away. The keys that the pod has lost
+        (`GET /v1/lost-keys`) are not bought again, so it gets that many fewer, unless free keys
+        stand in for them. If it would get none, the request is rejected (409 `no-keys-left`).
+        If deposits are off and the pool has too few free keys, the request is rejected
+        (409 `pool-short`) and nothing is assigned or reserved. While deposits wait for the
+        Izar fork, the pod gets fewer keys or waits (`before-izar`). A pod can omit its name and UID; if it sends
         them, they must be its own. Roles: admin, operator, pod.
       parameters:
         - name: wait
@@ -4486,7 +4486,7 @@ components:
           description: Public keys (0x…) in a fixed order.
           items: {type: string}
         lostKeys: {type: integer, description: "Only in the answer to a request for keys: the lost keys that were subtracted from it, and `unboughtKeys`."}
-        unboughtKeys: {type: integer, description: "Only in the answer to a request for keys: the keys that were subtracted from it, because their deposits wait for the Izar fork."}
+        unboughtKeys: {type: integer, description: "Only in the answer to a request for keys: the keys that were subtracted from it, because the cluster does not buy them. Deposits wait for the Izar fork, or another pod has taken the key of a pod with lost keys."}
         secrets: {$ref: "#/components/schemas/Sealed"}
     LostKeys:
       type: object
@@ -4613,8 +4613,7 @@ components:
             are still held or quarantined), `pool-empty` (the cluster pays for no more keys of the pool), `recently-signed` (the remote signer used the
             keys in this epoch or the one before; no wait with `slashingProtection`),
             `paused` (a pause withholds the keystores, or covers the only free keys),
-            `quarantine` (keys will be free by time alone or await `confirm-stopped`, so none are paid for),
-            `keys-lost` (`keysteward` 0.11.0 or older asks for more keystores than the pod has left),
+            `quarantine` (keys will be free by time alone, are kept for a pod that may return, or await `confirm-stopped`, so none are paid for),
             `seed-missing`, `sealed`, or a code of `GET /v1/deposits`.
         detail: {type: string}
         since: {type: string, format: date-time}

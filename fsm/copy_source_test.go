@@ -25,10 +25,10 @@ var partialCopies = map[string]string{
 	"setPoolPod: PoolPod":                  "Work Group",
 
 	// These begin a new row, which must not take over the other fields unchecked.
-	"countLosses: Pod":            "Uid",
 	"createToken: Token":          "Cloud User Pod MaxKeys Pools ExtendedWallMs Allowance Suspended Revoked",
 	"endRestoreQuarantine: Proof": "Second Check ActiveEpoch RanElsewhere",
 	"keepAccounts: Account":       "Stop ResumedNonce GivenUp UnknownForks",
+	"nameOnly: Pod":               "Uid",
 	"openAccount: Account":        "Stop ResumedNonce GivenUp UnknownForks",
 	"recordProof: Proof":          "Check ActiveEpoch RanElsewhere",
 	"removeRow: Certificate": "RequestName RequestUid Pem Serial NotBeforeWallMs NotAfterWallMs " +

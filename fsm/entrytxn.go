@@ -57,6 +57,10 @@ func (w *entryTxn) abort() { w.txn.Abort() }
 // not include them, so read those from w.meta.
 func (w *entryTxn) view() *View { return &View{txn: w.txn} }
 
+// viewWithMeta is [entryTxn.view] with the present counters, time and feature level. The decisions
+// of released levels depend on the other one.
+func (w *entryTxn) viewWithMeta() *View { return &View{txn: w.txn, meta: w.meta} }
+
 func (w *entryTxn) nextFence() uint64 {
 	w.meta.Fence++
 	return w.meta.GetFence()
@@ -83,7 +87,7 @@ func (w *entryTxn) putKey(k *fsmpb.Key) {
 	}
 	w.meta.KeyCounts[k.GetState()]++
 	w.keys().markKeyChanged(old, k)
-	w.keys().trackLosses(old, k)
+	w.keys().trackKey(old, k)
 	mustInsert(w.txn, tableKeys, k)
 }
 
@@ -161,6 +165,7 @@ func copyRequest(r *fsmpb.Request) *fsmpb.Request {
 		Pod: r.GetPod(), Keys: r.GetKeys(), Want: r.GetWant(), Reserved: slices.Clone(r.GetReserved()),
 		Ready: r.GetReady(), Seq: r.GetSeq(), Blocked: r.GetBlocked(), SinceWallMs: r.GetSinceWallMs(),
 		SlashingProtection: r.GetSlashingProtection(), Remote: r.GetRemote(), Pool: r.GetPool(),
+		SinceMs: r.GetSinceMs(),
 	}
 }
 

@@ -98,6 +98,7 @@ func (w clusterTxn) raiseFeatureLevel(b *fsmpb.RaiseFeatureLevel) Result {
 	if !w.follows(accountsNameTheirUsers) && accountsNameTheirUsers.holdsAt(b.GetLevel()) {
 		w.meta.LastUnnamedGeneration = w.meta.GetGeneration()
 	}
+	keysComeBack := !w.follows(podsGetTheirKeysBack) && podsGetTheirKeysBack.holdsAt(b.GetLevel())
 	w.meta.FeatureLevel = b.GetLevel()
 	w.resetRunningHash()
 	w.supply.due = true
@@ -109,6 +110,9 @@ func (w clusterTxn) raiseFeatureLevel(b *fsmpb.RaiseFeatureLevel) Result {
 	}
 	w.restores().markDisputeAgesUnknown(w.meta.GetRestore())
 	w.restores().storeChosenRecipients()
+	if keysComeBack {
+		w.keys().upgradeFormerKeys()
+	}
 	w.deposits().retireCanceledDeposits()
 	return Result{}
 }

@@ -45,7 +45,7 @@ const (
 	// indexUID has the allocations and requests that use the remote signer, by the pod's UID.
 	indexUID = "uid"
 	// indexOrder orders rows from oldest to newest. It exists in tableSigningRefusals,
-	// tableRemotePods and tableCountedExits.
+	// tableRemotePods, tableCountedExits and tableReturnWindows.
 	indexOrder = "order"
 	// indexDue has the quarantined allocations and keys that are expected to become free (see
 	// [dueKeys]), ordered by pool.
@@ -103,6 +103,10 @@ func stateKey(s fsmpb.DepositState) []byte {
 // podKey identifies a pod by namespace and name, without its UID. The key is unambiguous because
 // names contain no zero byte.
 func podKey(namespace, name string) []byte { return []byte(namespace + "\x00" + name + "\x00") }
+
+func podInPoolID(p *fsmpb.Pod, pool uint32) []byte {
+	return append(poolKey(pool), podKey(p.GetNamespace(), p.GetName())...)
+}
 
 func accountKey(chainID uint64, address []byte) []byte { return append(orderKey(chainID), address...) }
 

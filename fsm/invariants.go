@@ -3,6 +3,7 @@ package fsm
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -39,6 +40,7 @@ func (v *View) Check() error {
 	c.checkSubmittedExits()
 	c.checkErasures()
 	c.checkLostKeys()
+	c.checkFormerKeys()
 	return errors.Join(c.violations...)
 }
 
@@ -109,7 +111,7 @@ func (c *invariantChecker) checkRequests() {
 				name, r.GetPod().GetUid(), r.GetBlocked(), a.GetPod().GetUid())
 		}
 	}
-	w := &entryTxn{txn: c.view.txn}
+	w := &entryTxn{txn: c.view.txn, meta: c.meta}
 	for _, pool := range poolsNeedingKeys(w.txn) {
 		var k *fsmpb.Key
 		if unreservedDemand(w.txn, pool) > 0 {
@@ -118,7 +120,7 @@ func (c *invariantChecker) checkRequests() {
 		if k == nil && c.view.shortfallOf(pool) > 0 {
 			k = lowestRow(w.txn, tableKeys, indexGenerated)
 		}
-		if k == nil && unreservedDemand(w.txn, pool) > dueKeys(w.txn, c.meta, pool) {
+		if k == nil && unreservedDemand(w.txn, pool) > coveringKeys(w.txn, c.meta, pool, math.MaxInt) {
 			k = w.keys().firstAvailable(pool)
 		}
 		if k != nil {
@@ -282,7 +284,7 @@ func (c *invariantChecker) checkDeposits() {
 // checkNeedlessDeposits checks that no request has a planned deposit while it could use an existing
 // key that needs no payment.
 func (c *invariantChecker) checkNeedlessDeposits() {
-	w := &entryTxn{txn: c.view.txn}
+	w := &entryTxn{txn: c.view.txn, meta: c.meta}
 	pools := []uint32{0}
 	for p := range c.view.Pools() {
 		pools = append(pools, p.GetId())
@@ -293,7 +295,7 @@ func (c *invariantChecker) checkNeedlessDeposits() {
 		if d != nil && k != nil {
 			c.failf("a deposit for %x is planned while key %x needs none and is reserved by nobody",
 				d.GetPubkey(), k.GetPubkey())
-		} else if n := dueKeys(c.view.txn, c.meta, pool) - unreservedDemand(c.view.txn, pool); d != nil && n > 0 {
+		} else if n := unclaimedCover(c.view.txn, c.meta, pool, MaxKeysPerPod); d != nil && n > 0 {
 			c.failf("a deposit for %x is planned while %d keys that no request needs will be free by time alone",
 				d.GetPubkey(), n)
 		}

@@ -2,6 +2,9 @@ package fsm
 
 import (
 	"cmp"
+	"math"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/auditaction"
@@ -24,6 +27,9 @@ type Allocated struct {
 	Withheld *Refusal
 	// Lost is the number of lost keys that were subtracted from the request.
 	Lost uint32
+	// Unbought is the number of further keys without which the pod starts (see
+	// [View.keysToGoWithout]).
+	Unbought uint32
 	// NoneLeft is set if no key remains after that. It is not the command's refusal, because the
 	// command still withdraws the pod's pending request.
 	NoneLeft *Refusal
@@ -47,7 +53,11 @@ func (w keyTxn) allocateKeys(c keyRequest) Result {
 	}
 	pool, refusal := w.pools().requirePool(c.GetPool())
 	c.pool = pool.GetId()
-	c = w.withoutLostKeys(c)
+	lost, unbought := w.viewWithMeta().keysToSubtract(c)
+	if lost+unbought > 0 {
+		c.Allocate = proto.CloneOf(c.Allocate)
+		c.Keys -= lost + unbought
+	}
 	refusal = cmp.Or(refusal, w.signing().checkCustody(c), w.pools().checkPoolOfRequest(c, pool), w.checkFreeKeys(c))
 	if refusal == nil && c.shrink {
 		refusal = w.pools().shrink(c)
@@ -55,17 +65,18 @@ func (w keyTxn) allocateKeys(c keyRequest) Result {
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	lost := asked - c.GetKeys()
 	w.useUpLostKeys(c, lost)
-	if c.GetKeys() == 0 {
-		if r := w.request(p); r != nil {
-			w.withdrawRequest(r)
-		}
+	if c.GetKeys() > 0 {
+		w.serveRequest(c)
+	} else if r := w.request(p); r != nil {
+		w.withdrawRequest(r)
+	}
+	standIns := w.grantStandIns(c)
+	if c.GetKeys()+standIns == 0 {
 		noneLeft := refuseNoKeysLeft(p.FullName(), plural(int(asked), "key"), w.view().PoolName(c.pool))
 		return Result{Value: Allocated{Lost: lost, NoneLeft: noneLeft}}
 	}
-	w.serveRequest(c)
-	answer := Allocated{Allocation: w.allocation(p), Lost: lost}
+	answer := Allocated{Allocation: w.allocation(p), Lost: w.view().LostKeysOf(p, c.pool).GetCount(), Unbought: unbought}
 	// Return the pending request only if it is this pod's. It could belong to a newer pod with the
 	// same name.
 	if r := w.request(p); r.GetPod().GetUid() == p.GetUid() {
@@ -143,11 +154,14 @@ func (w keyTxn) requestKeys(c keyRequest, want uint32) {
 	r.Remote = c.remote
 	r.Pool = c.pool
 	requestText := plural(int(keys), "key") + w.textIfAudited(", UID %s", p.GetUid())
-	if old == nil && firstUnfilled(w.txn, c.pool) == nil && countFree(w.txn, c.pool, int(want)) == int(want) {
-		w.recordPod(auditaction.AllocationRequest, r, requestText)
-		w.grantFreeKeys(r)
-		w.assignKeys()
-		return
+	if old == nil {
+		// A request that can be granted at once is not stored.
+		if o := w.viewWithMeta().offerTo(r); o.lacks == 0 {
+			w.recordPod(auditaction.AllocationRequest, r, requestText)
+			w.grantOffer(r, o)
+			w.assignKeys()
+			return
+		}
 	}
 	mustInsert(w.txn, tableRequests, r)
 	w.markPoolChanged(c.pool)
@@ -155,17 +169,6 @@ func (w keyTxn) requestKeys(c keyRequest, want uint32) {
 	w.recordPod(auditaction.AllocationRequest, r, requestText)
 	w.assignKeys()
 	w.grantIfReady(w.request(p))
-}
-
-// grantFreeKeys is the fast path for a new request when the pool has enough free keys. It gives the
-// pod the keys at once, with the same result as storing the request, reserving the keys and then
-// granting them.
-func (w keyTxn) grantFreeKeys(r *fsmpb.Request) {
-	a := w.extendedAllocation(r)
-	for range r.GetWant() {
-		w.grantKey(copyKey(w.preferFormerKey(r, w.firstKey(indexFree, r.GetPool()))), a, r.GetPod())
-	}
-	w.storeGrant(r, a)
 }
 
 // extendedAllocation returns a copy of the pod's allocation, or a new allocation if the pod has
@@ -194,15 +197,6 @@ func (w keyTxn) grantKey(k *fsmpb.Key, a *fsmpb.Allocation, p *fsmpb.Pod) {
 	k.ReservedBy = ""
 	w.putKey(k)
 	a.Keys = append(a.Keys, k.GetPubkey())
-}
-
-func (w keyTxn) storeGrant(r *fsmpb.Request, a *fsmpb.Allocation) {
-	mustInsert(w.txn, tableAllocations, a)
-	w.signing().rememberRemote(a)
-	w.raiseKeysLeft(a)
-	granted := a.GetKeys()[count32(a.GetKeys())-r.GetWant():]
-	w.recordKeys(auditaction.AllocationGrant, r.GetPod().FullName(), granted, w.holderText(a),
-		w.view().PoolName(a.GetPool()))
 }
 
 // requestFromPredecessor stores the request of a pod while an earlier pod with the same name still
@@ -253,7 +247,11 @@ func (w keyTxn) requestFromPredecessor(held *fsmpb.Allocation, c keyRequest) {
 
 func (w keyTxn) newRequest(p *fsmpb.Pod, keys uint32) *fsmpb.Request {
 	w.meta.NextRequest++
-	return &fsmpb.Request{Pod: p, Keys: keys, Seq: w.meta.GetNextRequest(), SinceWallMs: w.cmd.GetWallMs()}
+	r := &fsmpb.Request{Pod: p, Keys: keys, Seq: w.meta.GetNextRequest(), SinceWallMs: w.cmd.GetWallMs()}
+	if w.follows(podsGetTheirKeysBack) {
+		r.SinceMs = w.meta.GetClusterTimeMs()
+	}
+	return r
 }
 
 // resumeHolding returns quarantined keys to the pod that had them. No other pod has had the keys in
@@ -291,12 +289,25 @@ func (w keyTxn) grantIfReady(r *fsmpb.Request) {
 	if r == nil || r.GetBlocked() || r.GetReady() < r.GetWant() {
 		return
 	}
+	mustDelete(w.txn, tableRequests, r)
+	w.grant(r, nil)
+}
+
+// grant gives the pod the keys that its request reserves, and these free keys.
+func (w keyTxn) grant(r *fsmpb.Request, free []*fsmpb.Key) {
 	a := w.extendedAllocation(r)
+	had := len(a.GetKeys())
 	for _, pubkey := range r.GetReserved() {
 		w.grantKey(copyKey(w.key(pubkey)), a, r.GetPod())
 	}
-	mustDelete(w.txn, tableRequests, r)
-	w.storeGrant(r, a)
+	for _, k := range free {
+		w.grantKey(copyKey(k), a, r.GetPod())
+	}
+	mustInsert(w.txn, tableAllocations, a)
+	w.signing().rememberRemote(a)
+	w.raiseKeysLeft(a)
+	w.recordKeys(auditaction.AllocationGrant, r.GetPod().FullName(), a.GetKeys()[had:], w.holderText(a),
+		w.view().PoolName(a.GetPool()))
 }
 
 // holderText formats an allocation's pod UID and fencing token for the detail of an audit record.
@@ -307,15 +318,8 @@ func (w keyTxn) holderText(a *fsmpb.Allocation) string {
 	return audit.Holder{UID: a.GetPod().GetUid(), Fence: a.GetFence(), Remote: a.GetRemote()}.String()
 }
 
-// recordRemoval writes the audit record for keys that leave an allocation. The allocation a must
-// still list those keys.
-func (w keyTxn) recordRemoval(action auditaction.Action, a *fsmpb.Allocation, removed map[string]bool) {
-	var pubkeys [][]byte
-	for _, pubkey := range a.GetKeys() {
-		if removed[string(pubkey)] {
-			pubkeys = append(pubkeys, pubkey)
-		}
-	}
+// recordRemoval writes the audit record for keys that leave an allocation.
+func (w keyTxn) recordRemoval(action auditaction.Action, a *fsmpb.Allocation, pubkeys [][]byte) {
 	w.recordKeys(action, a.GetPod().FullName(), pubkeys, w.holderText(a), w.view().PoolName(a.GetPool()))
 }
 
@@ -325,33 +329,18 @@ func (w keyTxn) checkFreeKeys(c keyRequest) *Refusal {
 	if !c.GetPoolOnly() {
 		return nil
 	}
-	lacks, free, isEnough := w.view().findKeys(w.meta, c.GetPod(), c.pool, int(c.GetKeys()))
+	lacks, free, isEnough := w.viewWithMeta().findKeys(c.GetPod(), c.pool, int(c.GetKeys()))
 	if isEnough {
 		return nil
 	}
 	return refusePoolShort(c.GetPod().FullName(), plural(lacks, "key"), free)
 }
 
-// KeysWithoutDeposit returns n if a pod can get that many keys of a pool without a new deposit, now
-// or after a quarantine. Otherwise it returns how many are free or already the pod's.
-func (v *View) KeysWithoutDeposit(p *fsmpb.Pod, pool uint32, n int) int {
-	lacks, free, isEnough := v.findKeys(v.Meta(), p, pool, n)
-	if isEnough {
-		return n
-	}
-	return n - lacks + free
-}
-
-// HasOwnKeys reports whether a pod of this name holds keys of the pool, or was the last to hold
-// some that are free.
-func (v *View) HasOwnKeys(p *fsmpb.Pod, pool uint32) bool {
-	return v.keysHeldInPool(p, pool)+v.freeFormerKeys(p, pool) > 0
-}
-
 // findKeys returns how many of n keys a pod neither holds nor has reserved, and how many of those
 // are free. The result isEnough also counts the keys that are expected to become free (see
-// [dueKeys]).
-func (v *View) findKeys(meta *fsmpb.Meta, p *fsmpb.Pod, pool uint32, n int) (lacks, free int, isEnough bool) {
+// [coveringKeys]).
+func (v *View) findKeys(p *fsmpb.Pod, pool uint32, n int) (lacks, free int, isEnough bool) {
+	meta := v.Meta()
 	held := v.Allocation(p.GetNamespace(), p.GetName())
 	r := v.Request(p.GetNamespace(), p.GetName())
 	if held.GetPool() != pool {
@@ -368,7 +357,13 @@ func (v *View) findKeys(meta *fsmpb.Meta, p *fsmpb.Pod, pool uint32, n int) (lac
 	// Leave out the due keys in the pod's own allocation, because missingKeys has already counted
 	// them.
 	_, own := dueKeysOf(v.txn, held)
-	return lacks, free, free+unclaimedDueKeys(v.txn, meta, pool, lacks+own)-own >= lacks
+	if !podsGetTheirKeysBack.holdsIn(meta) {
+		return lacks, free, free+unclaimedDueKeys(v.txn, meta, pool, lacks+own)-own >= lacks
+	}
+	rest := &fsmpb.Request{Pod: p, Pool: pool, Want: uint32(lacks), Seq: math.MaxUint64} //nolint:gosec // above free
+	own += v.lossesOnOffer(v.LostKeysOf(p, pool))
+	covered := unusedKeys(v.txn, pool)+unclaimedCover(v.txn, meta, pool, lacks+own)-own >= lacks
+	return lacks, free, covered || v.offerTo(rest).lacks == 0
 }
 
 // missingKeys returns how many more keys the pod needs to reach n. It subtracts the keys that are

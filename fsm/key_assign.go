@@ -63,16 +63,20 @@ import (
 // the same name has an allocation. A blocked request reserves only keys of that allocation. Within
 // each pool, the oldest unblocked request is served first, from these sources in this order:
 //
-//  1. free keys, first those that the pod had before;
-//  2. keys whose deposit is under way and that no request reserves;
-//  3. generated keys, for which a deposit is then planned;
-//  4. free keys that are paused, but only for a request that uses the remote signer.
+//  1. the free keys that the pod had last, whatever the age of its request;
+//  2. free keys that no pod has had;
+//  3. keys whose deposit is under way and that no request reserves;
+//  4. generated keys, for which a deposit is then planned;
+//  5. free keys that are paused, but only for a request that uses the remote signer.
+//
+// A key that another pod had last is never reserved. A request gets it only in the step that grants
+// the request (key_former.go).
 //
 // A key is called due if it is expected to become available without a payment. That covers
 // quarantined keys that have a proof of termination or a lease, free keys that are paused, and keys
-// that have awaited an operator since their import or a restore. Requests wait for due keys, and
-// deposits are planned only for the rest (see [dueKeys]). If the previous holder takes its due keys
-// back, deposits are planned after all.
+// that have awaited an operator since their import or a restore. Requests wait for due keys and
+// for other pods' former keys, and deposits are planned only for the rest (see [coveringKeys]). If
+// the previous holder takes its keys back, deposits are planned after all.
 //
 // A deposit that was never signed is dropped as soon as a paid or due key can take its place. A
 // signed deposit is never dropped for that reason, because its transaction may already have been
@@ -92,10 +96,11 @@ import (
 //   - A key is reserved by at most one request. A retired key is in no request and no allocation.
 //   - A request is blocked exactly while another UID of its pod name has an allocation.
 //   - A request that is not blocked and whose keys are all free has been granted.
-//   - No request lacks a key while one is available, except that requests wait for due keys instead
-//     of new deposits.
-//   - No request has an unsigned deposit while a free key, an unclaimed due key or an unreserved
-//     signed deposit could replace it.
+//   - No request reserves a key that another pod had last, or waits while free keys complete it.
+//   - No request lacks a key while one is available, except that requests wait for covering keys
+//     instead of new deposits.
+//   - No request has an unsigned deposit while a free key, an unclaimed covering key or an
+//     unreserved signed deposit could replace it.
 
 // assignKeys gives unreserved keys to requests, and plans or drops deposits, until the invariants
 // at the top of this file hold. It handles the default pool and its spare keys first, and then each
@@ -144,6 +149,7 @@ func (w keyTxn) firstKey(index string, pool uint32) *fsmpb.Key {
 }
 
 func (w keyTxn) fillRequests(pool uint32) {
+	w.serveFormerKeys(pool)
 	if firstUnfilled(w.txn, pool) != nil {
 		w.reserveForAll(pool)
 	}
@@ -156,7 +162,15 @@ func (w keyTxn) fillRequests(pool uint32) {
 // pod's keys miss their duties. The pause still holds: the signer refuses to sign with the paused
 // key, and the pod signs with its other keys.
 func (w keyTxn) reservePausedKeys(pool uint32) {
-	nextPaused := func(pool uint32) *fsmpb.Key { return w.firstKey(indexPaused, pool) }
+	nextPaused := func(pool uint32) *fsmpb.Key {
+		if !w.follows(podsGetTheirKeysBack) {
+			return w.firstKey(indexPaused, pool)
+		}
+		for k := range w.view().pausedUnusedKeys(pool) {
+			return k
+		}
+		return nil
+	}
 	if nextPaused(pool) == nil {
 		return
 	}
@@ -182,8 +196,7 @@ func (w keyTxn) replacePlannedDeposits(pool uint32) {
 }
 
 // reserveForAll reserves keys for the pool's requests that still lack some, oldest request first.
-// It plans deposits only if the keys that are expected to become free (see [dueKeys]) will not be
-// enough.
+// It plans deposits only if the [coveringKeys] will not be enough.
 func (w keyTxn) reserveForAll(pool uint32) {
 	reserveFrom := func(next func(pool uint32) *fsmpb.Key) {
 		for {
@@ -193,13 +206,13 @@ func (w keyTxn) reserveForAll(pool uint32) {
 			}
 		}
 	}
-	if !hasDueKeys(w.txn, w.meta, pool) {
+	if coveringKeys(w.txn, w.meta, pool, 1) == 0 {
 		reserveFrom(w.firstAvailable)
 		return
 	}
-	due := dueKeysUpTo(w.txn, w.meta, pool, unreservedDemand(w.txn, pool))
+	covered := coveringKeys(w.txn, w.meta, pool, unreservedDemand(w.txn, pool))
 	reserveFrom(w.firstPaidKey)
-	left := unreservedDemand(w.txn, pool) - due
+	left := unreservedDemand(w.txn, pool) - covered
 	reserveFrom(func(uint32) *fsmpb.Key {
 		left--
 		if left < 0 {
@@ -213,7 +226,7 @@ func (w keyTxn) reserveForAll(pool uint32) {
 // prefers a free key to one with a signed deposit. A key whose deposit was lost does not qualify,
 // because it would have to be paid for again.
 func (w keyTxn) firstPaidKey(pool uint32) *fsmpb.Key {
-	if k := w.firstKey(indexFree, pool); k != nil {
+	if k := w.firstReservableKey(pool); k != nil {
 		return k
 	}
 	for k := range rows(w.txn, tableKeys, indexDepositing, poolKey(pool)...) {
@@ -224,6 +237,14 @@ func (w keyTxn) firstPaidKey(pool uint32) *fsmpb.Key {
 	return nil
 }
 
+// firstReservableKey returns the oldest free key that any request may reserve, or nil.
+func (w keyTxn) firstReservableKey(pool uint32) *fsmpb.Key {
+	if w.follows(podsGetTheirKeysBack) {
+		return w.firstKey(indexUnused, pool)
+	}
+	return w.firstKey(indexFree, pool)
+}
+
 // reserveKeys calls next repeatedly and reserves each key that it returns, until the request has
 // enough keys or next returns nil. It reports whether the request has enough keys.
 func (w keyTxn) reserveKeys(r *fsmpb.Request, next func(pool uint32) *fsmpb.Key) bool {
@@ -232,7 +253,10 @@ func (w keyTxn) reserveKeys(r *fsmpb.Request, next func(pool uint32) *fsmpb.Key)
 		if k == nil {
 			break
 		}
-		k = copyKey(w.preferFormerKey(r, k))
+		if !w.follows(podsGetTheirKeysBack) {
+			k = w.preferFormerKey(r, k)
+		}
+		k = copyKey(k)
 		k.ReservedBy = r.GetPod().FullName()
 		switch k.GetState() {
 		case fsmpb.KeyState_KEY_STATE_FREE:
@@ -255,7 +279,7 @@ func (w keyTxn) reserveKeys(r *fsmpb.Request, next func(pool uint32) *fsmpb.Key)
 // a free key, then a depositing key, and takes a generated key only if the pool may plan another
 // deposit.
 func (w keyTxn) firstAvailable(pool uint32) *fsmpb.Key {
-	k := cmp.Or(w.firstKey(indexFree, pool), w.firstKey(indexDepositing, pool))
+	k := cmp.Or(w.firstReservableKey(pool), w.firstKey(indexDepositing, pool))
 	if k != nil || remainingDeposits(w.txn, pool) <= 0 {
 		return k
 	}
@@ -363,11 +387,11 @@ func (w keyTxn) free(keys []*fsmpb.Key) {
 	w.assignKeys()
 }
 
-// dropCoveredDeposits makes requests wait for keys that are expected to become free, instead of
-// paying for new keys. It drops one unsigned deposit for each such key that no other request needs.
+// dropCoveredDeposits makes requests wait for [coveringKeys], instead of paying for new keys. It
+// drops one unsigned deposit for each such key that no other request needs.
 func (w keyTxn) dropCoveredDeposits(pool uint32) {
 	unpaid := countWithPrefix(w.txn, tableDeposits, indexUnpaid, poolKey(pool))
-	for range unclaimedDueKeys(w.txn, w.meta, pool, unpaid) {
+	for range unclaimedCover(w.txn, w.meta, pool, unpaid) {
 		d := w.deposits().firstUnpaidDeposit(pool)
 		if d == nil {
 			return

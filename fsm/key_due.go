@@ -46,6 +46,28 @@ func dueKeysUpTo(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32, limit int) int {
 	return min(due, limit)
 }
 
+// coveringKeys counts what requests count on in place of deposits, although they cannot reserve it:
+// the [dueKeys], the pods' former keys, and the losses that come with either (key_lost.go). It
+// stops counting at the limit.
+func coveringKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32, limit int) int {
+	n := dueKeysUpTo(txn, meta, pool, limit)
+	if !podsGetTheirKeysBack.holdsIn(meta) {
+		return n
+	}
+	n += countWithPrefix(txn, tableKeys, indexFormer, formerKeysOfPool(pool, false))
+	v := &View{txn: txn}
+	for l := range rows(txn, tableLostKeys, indexID, poolKey(pool)...) {
+		n += v.lossesOnOffer(l)
+	}
+	return min(n, limit)
+}
+
+// unclaimedCover counts the [coveringKeys] that no waiting request needs, up to the limit.
+func unclaimedCover(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32, limit int) int {
+	lacking := unreservedDemand(txn, pool)
+	return max(0, coveringKeys(txn, meta, pool, lacking+limit)-lacking)
+}
+
 // awaitedKeys counts the due keys that await an operator: all that did so when the last restore was
 // confirmed, and the imported ones that have come since.
 func awaitedKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) (n int) {
@@ -110,10 +132,10 @@ func (v *View) AwaitsConfirmation(r *fsmpb.Request) bool {
 	return false
 }
 
-// IsCovered reports whether the due keys of a request's pool are enough for all of its requests.
+// IsCovered reports whether a request's pool needs no further deposit for any of its requests.
 func (v *View) IsCovered(r *fsmpb.Request) bool {
 	demand := unreservedDemand(v.txn, r.GetPool())
-	return dueKeysUpTo(v.txn, v.Meta(), r.GetPool(), demand) >= demand
+	return coveringKeys(v.txn, v.Meta(), r.GetPool(), demand) >= demand
 }
 
 // AwaitedSinceRestore iterates over the adopted and imported keys that have awaited an operator
@@ -153,7 +175,10 @@ func pausedFreeKeys(txn *memdb.Txn, pool uint32) int {
 // paused keys.
 func (v *View) AwaitedPause(pool uint32) *fsmpb.Pause {
 	k := firstWithPrefix(v.txn, tableKeys, indexPaused, poolKey(pool))
-	if k == nil || unreservedDemand(v.txn, pool) <= dueKeys(v.txn, v.Meta(), pool)-pausedFreeKeys(v.txn, pool) {
+	if k == nil {
+		return nil
+	}
+	if unreservedDemand(v.txn, pool) <= coveringKeys(v.txn, v.Meta(), pool, math.MaxInt)-pausedFreeKeys(v.txn, pool) {
 		return nil
 	}
 	return v.Pause(KeyTarget(k.GetPubkey()))
@@ -203,8 +228,9 @@ func hasDueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) bool {
 	return dueKeysUpTo(txn, meta, pool, 1) > 0
 }
 
-// DueFor returns when the request's wait for quarantined keys will end, in milliseconds of cluster
-// time. It takes into account that older requests are served first.
+// DueFor returns when the request's wait for quarantined keys, and for keys that are kept for a
+// returning pod, will end. The result is in milliseconds of cluster time. It takes into account
+// that older requests are served first.
 func (v *View) DueFor(r *fsmpb.Request) (atMS uint64) {
 	needed := 0
 	for other := range rows(v.txn, tableRequests, indexUnfilled, poolKey(r.GetPool())...) {
@@ -228,8 +254,13 @@ func (v *View) DueFor(r *fsmpb.Request) (atMS uint64) {
 	}
 	for a := range rows(v.txn, tableAllocations, indexDue, poolKey(r.GetPool())...) {
 		if at, n := dueKeysOf(v.txn, a); n > 0 {
-			due = append(due, batch{at, n})
+			l := v.LostKeysOf(a.GetPod(), a.GetPool())
+			kept := keptUntil(v.returnWindow(a.GetPod(), a.GetPool()), r)
+			due = append(due, batch{max(at, kept), n + v.lossesOnOffer(l)})
 		}
+	}
+	for _, h := range v.otherFormerHolders(r.GetPod(), r.GetPool(), false) {
+		due = append(due, batch{keptUntil(h.window, r), h.keys + h.lost})
 	}
 	slices.SortFunc(due, func(a, b batch) int { return cmp.Compare(a.atMS, b.atMS) })
 	for _, b := range due {

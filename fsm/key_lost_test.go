@@ -131,9 +131,13 @@ func TestKeyThatReturnsAndLeavesAgainIsLostOnce(t *testing.T) {
 	for name, meanwhile := range map[string]func(*replica, []byte){
 		"unconfirmed": func(*replica, []byte) {},
 		"free":        (*replica).confirmKey,
-		"awaited by the pod": func(r *replica, key []byte) {
+		"in quarantine": func(r *replica, key []byte) {
 			r.ok(&fsmpb.ConfirmStopped{Pubkey: key, Fence: r.View().Key(key).GetFence(), Proof: proof(), WaitMs: 1000})
-			require.EqualValues(r.t, 4, r.askAs("1", "x", 4).Request.GetKeys())
+			require.Nil(r.t, r.askAs("1", "x", 4).Request, "the pod does not wait for it")
+		},
+		"reserved by the pod": func(r *replica, key []byte) {
+			r.confirmKey(key)
+			require.EqualValues(r.t, 1, r.askAs("1", "x", 6).Request.GetReady())
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -143,7 +147,6 @@ func TestKeyThatReturnsAndLeavesAgainIsLostOnce(t *testing.T) {
 			r.ok(&fsmpb.UnretireKey{Pubkey: keys[0], Fence: r.View().Key(keys[0]).GetFence()})
 			meanwhile(r, keys[0])
 			r.retire(RetiredExited, keys[0])
-			require.Nil(t, r.View().Request("ns", "a"))
 			got := r.askAs("1", "x", 4)
 			require.Equal(t, 3, total(got))
 			require.EqualValues(t, 1, got.Lost)
@@ -199,13 +202,6 @@ func TestPodThatMovesWithItsKeysBuysInNeitherPool(t *testing.T) {
 	require.Equal(t, 3, total(r.askAs("1", "y", 4)))
 	r.releaseA()
 	require.NotNil(t, r.askAs("2", "x", 4).NoneLeft)
-}
-
-func TestLostKeysAreReplacedWhereTheClusterDoesNotPay(t *testing.T) {
-	t.Parallel()
-	r, keys := holdingFour(t, func(s *fsmpb.PoolSettings) { s.External = true })
-	r.retire(RetiredExited, keys[0])
-	require.Equal(t, 4, total(r.askAs("1", "x", 4)))
 }
 
 func TestClearingCoversOnlyTheLossesThatWereSeen(t *testing.T) {
@@ -305,9 +301,9 @@ func TestKeyThatMovedAheadStaysLostIfThePodCannotHaveIt(t *testing.T) {
 			r.ok(&fsmpb.MoveKeys{Pubkeys: [][]byte{key}, Pool: "y"})
 			r.takeAsB()
 		},
-		"another pod reserved it": func(r *replica, key []byte) {
+		"it is paused": func(r *replica, key []byte) {
 			r.ok(&fsmpb.MoveKeys{Pubkeys: [][]byte{key}, Pool: "y"})
-			r.ok(&fsmpb.AllocateToSigner{Pod: testPod("b", "b"), Keys: 2, Pool: "y"})
+			r.pauseFor(KeyTarget(key))
 		},
 		"its import is not confirmed": func(r *replica, key []byte) {
 			r.ok(&fsmpb.ExportKeys{Pubkeys: [][]byte{key}, ExportId: "e", Force: true})

@@ -91,9 +91,11 @@ func (l *ledger) short(t rapid.TB, c *fsmpb.Allocate, refused bool, before, afte
 			free[pubkey] = true
 		}
 	}
-	require.Equal(t, !joins && len(own)+len(free)+before.due(name) < int(c.GetKeys()), refused,
-		"%d of its own, %d in the pool",
-		len(own), len(free))
+	isShort := !joins && len(own)+len(free)+before.due(name) < int(c.GetKeys())
+	if before.meta.GetFeatureLevel() >= ReturnLevel && len(before.lost) > 0 && !refused {
+		return // The losses of other pods may have lowered the request.
+	}
+	require.Equal(t, isShort, refused, "%d of its own, %d in the pool", len(own), len(free))
 	if refused || joins {
 		return
 	}

@@ -123,6 +123,7 @@ func (w keyTxn) quarantine(old *fsmpb.Allocation, reason releaseReason) {
 	a := copyAllocation(old)
 	held := a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
 	if held {
+		w.beginReturnWindow(a)
 		// Clear the code and detail. They described the pod while it was running, and do not apply
 		// to the quarantine.
 		a.Code = ""

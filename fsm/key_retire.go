@@ -201,14 +201,12 @@ func (w keyTxn) detachRetiredKeys(g *retirement) {
 	var ended []*fsmpb.Allocation
 	for _, p := range g.holders {
 		a := w.allocation(p)
+		removed := w.removeFromAllocation(p, g.removed)
 		if w.follows(recordsListKeys) {
-			w.recordRemoval(auditaction.AllocationDrop, a, g.removed)
+			w.recordRemoval(auditaction.AllocationDrop, a, removed)
 		}
-		w.removeFromAllocation(p, g.removed)
 		// A key that a restore has moved to another pool was counted then.
-		w.countLostKeys(a, func(pubkey []byte) bool {
-			return g.removed[string(pubkey)] && PoolID(w.key(pubkey)) == a.GetPool()
-		})
+		w.countLostKeys(a, removed, func(pubkey []byte) bool { return PoolID(w.key(pubkey)) == a.GetPool() })
 		if a.GetProof() != nil && w.allocation(p) == nil {
 			ended = append(ended, a)
 		}
@@ -235,29 +233,49 @@ func (w keyTxn) removeFromRequest(p *fsmpb.Pod, removed map[string]bool) {
 // removeFromAllocation removes keys from an allocation and gives the allocation a new fencing
 // token. The remaining keys keep their order, and an empty allocation is deleted. If the pod has a
 // pending request, that request grows by the removed keys, unless [keyTxn.countLostKeys] then
-// lowers it.
-func (w keyTxn) removeFromAllocation(p *fsmpb.Pod, removed map[string]bool) {
+// lowers it. The result has the removed keys, in the allocation's order.
+func (w keyTxn) removeFromAllocation(p *fsmpb.Pod, remove map[string]bool) (removed [][]byte) {
 	a := copyAllocation(w.allocation(p))
 	if w.follows(retiringRefillsThePod) {
 		// Storing the removed keys marks only their own pool as changed. If a restore has moved
 		// them, the pod's pool is a different one.
 		w.markPoolChanged(a.GetPool())
 	}
-	countBefore := count32(a.GetKeys())
-	a.Keys = slices.DeleteFunc(a.Keys, func(pubkey []byte) bool { return removed[string(pubkey)] })
+	a.Keys, removed = takeOut(a.GetKeys(), remove)
 	if r := w.request(p); r != nil && !r.GetBlocked() {
 		r = copyRequest(r)
-		r.Want += countBefore - count32(a.GetKeys())
+		r.Want += count32(removed)
 		mustInsert(w.txn, tableRequests, r)
 	}
 	if len(a.GetKeys()) == 0 {
 		mustDelete(w.txn, tableAllocations, a)
 		w.unblockRequest(p)
-		return
+		return removed
 	}
 	a.Fence = w.nextFence()
 	a.SinceWallMs = w.cmd.GetWallMs()
 	mustInsert(w.txn, tableAllocations, a)
+	return removed
+}
+
+// takeOut removes the keys of a set from a list without duplicates, in place.
+func takeOut(list [][]byte, set map[string]bool) (kept, removed [][]byte) {
+	if len(set) == 1 {
+		// An operator's list is retired key by key, and comparing is much faster than hashing.
+		for only := range set {
+			if i := slices.IndexFunc(list, func(pubkey []byte) bool { return string(pubkey) == only }); i >= 0 {
+				removed = [][]byte{list[i]}
+				return slices.Delete(list, i, i+1), removed
+			}
+		}
+	}
+	kept = slices.DeleteFunc(list, func(pubkey []byte) bool {
+		if set[string(pubkey)] {
+			removed = append(removed, pubkey)
+		}
+		return set[string(pubkey)]
+	})
+	return kept, removed
 }
 
 // FrontRun is the prefix of messages about a front-run deposit. It appears in a key's RetiredDetail

@@ -97,7 +97,7 @@ func TestRetiringTheLastKeyEndsAnAllocation(t *testing.T) {
 func TestRetiredKeyIsReplacedInItsRequest(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	keys := r.addFreeKeys(3)
+	keys := r.unused(3)
 	r.ask("a", "1", 2)
 	r.generate(4)
 	reserved := r.ask("a", "1", 4).Request.GetReserved() // the free key, and one without a deposit

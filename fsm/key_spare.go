@@ -28,6 +28,13 @@ type Spares struct {
 	Planned int
 }
 
+func (v *View) wantedSpares(pool uint32) int {
+	if pool != 0 {
+		return 0
+	}
+	return int(v.DepositStatus().GetSpareKeys())
+}
+
 // setSpareKeys sets the wanted number of spare keys, and plans or drops deposits to match it.
 func (w keyTxn) setSpareKeys(c *fsmpb.SetSpareKeys) Result {
 	if c.GetKeys() > MaxSpareKeys {

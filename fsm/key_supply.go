@@ -54,9 +54,12 @@ func (w keyTxn) markKeyChanged(old, k *fsmpb.Key) {
 
 // markQuarantineChanged notes that the keys of an allocation may have become due, or may have
 // ceased to be due.
-func (w keyTxn) markQuarantineChanged(a *fsmpb.Allocation) {
+func (w keyTxn) markQuarantineChanged(a *fsmpb.Allocation) { w.markCoverChanged(a.GetPool()) }
+
+// markCoverChanged notes that the [coveringKeys] of a pool may have changed.
+func (w keyTxn) markCoverChanged(pool uint32) {
 	w.supply.due = true
-	w.markPoolChanged(a.GetPool())
+	w.markPoolChanged(pool)
 }
 
 // markPoolChanged notes that the next [keyTxn.assignKeys] must visit a named pool. The default pool

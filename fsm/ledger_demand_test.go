@@ -27,8 +27,12 @@ func TestDemandInAnySequence(t *testing.T) {
 		s.state = copyOfState(s.single.View())
 		s.run(begin(t)...)
 		s.addInitialKeys()
-		s.run(command(1, 1, &fsmpb.RaiseFeatureLevel{Level: FeatureLevel}))
-		for range rapid.IntRange(10, 40).Draw(t, "commands") {
+		s.run(command(1, 1, &fsmpb.RaiseFeatureLevel{Level: DefaultsLevel}))
+		upgrade := rapid.SampledFrom([]int{0, 0, 15}).Draw(t, "upgrade")
+		for i := range rapid.IntRange(10, 40).Draw(t, "commands") {
+			if i == upgrade {
+				s.run(command(1, 1, &fsmpb.RaiseFeatureLevel{Level: FeatureLevel}))
+			}
 			s.run(command(1, 1, rapid.SampledFrom(draws).Draw(t, "kind")(t, s.state)))
 		}
 	})
@@ -95,6 +99,9 @@ func (l *ledger) followKeys(before, after *stateCopy) {
 	for key, k := range after.keys {
 		imported := l.imports[key]
 		usable := l.retired[key] == "" && imported != nil && imported.confirmed && !k.GetPaused()
+		if after.meta.GetFeatureLevel() >= ReturnLevel {
+			usable = usable && k.GetState() != fsmpb.KeyState_KEY_STATE_RESTING
+		}
 		for name, lost := range l.lost {
 			if usable && l.returning[key] && lost.keys[key] && lost.count > 0 {
 				lost.count--
@@ -133,27 +140,38 @@ func (l *ledger) clearLost(c *fsmpb.ClearLostKeys) {
 	}
 }
 
-// subtractLost returns the command for the keys that the pod must get.
-func (l *ledger) subtractLost(c *fsmpb.Command, before *stateCopy) *fsmpb.Command {
+// subtractLost returns the command for the keys that the pod must get. If that command is refused,
+// the counts stay.
+func (l *ledger) subtractLost(t rapid.TB, c *fsmpb.Command, res Result, before *stateCopy) *fsmpb.Command {
+	t.Helper()
 	asked := allocateOf(c)
 	name := asked.GetPod().FullName()
-	lost := l.lost[name]
-	if asked == nil || lost == nil {
+	answer, _ := res.Value.(Allocated)
+	if asked == nil || l.lost[name] == nil {
+		require.Zero(t, answer.Unbought)
 		return c
 	}
+	lost := *l.lost[name]
 	left := max(lost.ordered-lost.count, l.ownKeys(name, before))
 	usedUp := lost.count - min(lost.count, max(0, int(asked.GetKeys())-left))
 	lost.count -= usedUp
 	lost.ordered -= usedUp
-	if lost.count <= 0 || asked.GetPoolOnly() {
-		delete(l.lost, name)
-		return c
+	if asked.GetPoolOnly() && before.meta.GetFeatureLevel() < ReturnLevel {
+		lost.count = 0
 	}
+	if res.Refusal == nil {
+		l.lost[name] = &lost
+		if lost.count == 0 {
+			delete(l.lost, name)
+		}
+	}
+	require.True(t, answer.Unbought == 0 || asked.GetPoolOnly(), "a pod goes without keys that can be bought")
+	fewer := uint32(lost.count) + answer.Unbought
 	c = proto.CloneOf(c)
 	if a := c.GetAllocateToSigner(); a != nil {
-		a.Keys -= uint32(lost.count)
+		a.Keys -= fewer
 	} else {
-		c.GetAllocate().Keys -= uint32(lost.count)
+		c.GetAllocate().Keys -= fewer
 	}
 	return c
 }
@@ -161,7 +179,8 @@ func (l *ledger) subtractLost(c *fsmpb.Command, before *stateCopy) *fsmpb.Comman
 // checkLatestRequest checks that a pod waits for exactly the keys that its latest request lacks.
 func checkLatestRequest(t rapid.TB, c *fsmpb.Allocate, answer Allocated, after *stateCopy) {
 	t.Helper()
-	require.Equal(t, c.GetKeys() == 0, answer.NoneLeft != nil, "a pod is refused exactly if it has no key left")
+	hasNone := c.GetKeys() == 0 && after.allocations[c.GetPod().FullName()] == nil
+	require.Equal(t, hasNone, answer.NoneLeft != nil, "a pod is refused exactly if it has no key left")
 	r := after.requests[c.GetPod().FullName()]
 	isReplaced := r.GetPod().GetUid() == c.GetPod().GetUid() || c.GetKeys() == 0
 	if r != nil && isReplaced && after.meta.GetFeatureLevel() >= DefaultsLevel {
@@ -177,7 +196,12 @@ func (l *ledger) checkLost(t rapid.TB, before, after *stateCopy) {
 			require.Equal(t, l.stillWanted(name, before), r.GetKeys(), "a lost key is replaced")
 		}
 	}
+	formerHolders := maps.Clone(l.formerHolders)
 	l.followKeys(before, after)
+	if after.meta.GetFeatureLevel() >= ReturnLevel {
+		l.followPassedLosses(t, formerHolders, before, after)
+		l.checkReservations(t, after)
+	}
 	counts := map[string]int{}
 	for name, lost := range l.lost {
 		lost.justLost = 0
@@ -191,6 +215,55 @@ func (l *ledger) checkLost(t rapid.TB, before, after *stateCopy) {
 		stored[name] = int(lost.GetCount())
 	}
 	require.Equal(t, counts, stored, "the counts of lost keys")
+}
+
+// followPassedLosses accepts the counts that differ from the ledger's, if no purchase can follow.
+// A pod that was just granted keys has one loss less for each extra key, and one more for each key
+// that it lacks. Any other pod's count changes only if such a pod has taken one of its keys.
+func (l *ledger) followPassedLosses(t rapid.TB, formerHolders map[string]string, before, after *stateCopy) {
+	t.Helper()
+	gaveKeys := map[string]bool{}
+	for key, k := range after.keys {
+		if h := k.GetHolder(); h != nil && h.FullName() != before.keys[key].GetHolder().FullName() {
+			gaveKeys[cmp.Or(formerHolders[key], before.keys[key].GetHolder().FullName())] = true
+		}
+	}
+	names := slices.Concat(slices.Collect(maps.Keys(l.lost)), slices.Collect(maps.Keys(after.lost)),
+		slices.Collect(maps.Keys(l.extraKeys)))
+	total, standIns := 0, 0
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		stored := after.lost[name]
+		rise := int(stored.GetCount()) - cmp.Or(l.lost[name], &lostByPod{}).count
+		total += rise
+		standIns += max(0, l.extraKeys[name])
+		if !gaveKeys[name] {
+			require.Equal(t, -l.extraKeys[name], rise, "the count of %s", name)
+		}
+		if rise == 0 {
+			continue
+		}
+		delete(l.lost, name)
+		if stored != nil {
+			lost := &lostByPod{count: int(stored.GetCount()), keys: map[string]bool{}}
+			lost.ordered = lost.count + int(stored.GetLeft())
+			for _, key := range stored.GetPubkeys() {
+				lost.keys[string(key)] = true
+			}
+			l.lost[name] = lost
+		}
+	}
+	require.LessOrEqual(t, total, 0, "a loss was invented")
+	require.GreaterOrEqual(t, total, -standIns, "a loss was forgotten")
+	clear(l.extraKeys)
+}
+
+// checkReservations is the mirror of the rules about money: no pod can be made to wait for a key
+// that it had last, and that is only reserved for another.
+func (l *ledger) checkReservations(t rapid.TB, after *stateCopy) {
+	t.Helper()
+	for key, name := range l.formerHolders {
+		require.Contains(t, []string{"", name}, after.keys[key].GetReservedBy(), "a key is kept from its pod")
+	}
 }
 
 // stillWanted returns what remains of a pod's pending request after the present command.

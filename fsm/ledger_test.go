@@ -105,7 +105,28 @@ func (w *stateCopy) planned() int {
 // due counts the unreserved keys whose quarantine will end without any further action, and the
 // imported ones that await an operator, minus the keys that requests still lack. It leaves out the
 // keys of the pod named without.
-func (w *stateCopy) due(without string) (n int) {
+func (w *stateCopy) due(without string) int { return max(0, w.dueLessDemand(without)) }
+
+// dueOrFormer is due with the former keys of pods, which no other pod reserves.
+func (w *stateCopy) dueOrFormer(without string) int {
+	n := w.dueLessDemand(without)
+	for _, k := range w.keys {
+		if w.isUnclaimed(k) && w.isFormer(k) {
+			n++
+		}
+	}
+	return max(0, n)
+}
+
+func (w *stateCopy) isUnclaimed(k *fsmpb.Key) bool {
+	return k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && k.GetReservedBy() == "" && !w.isSetAside(k)
+}
+
+func (w *stateCopy) isFormer(k *fsmpb.Key) bool {
+	return k.GetFormerHolder() != "" && w.meta.GetFeatureLevel() >= ReturnLevel
+}
+
+func (w *stateCopy) dueLessDemand(without string) (n int) {
 	if w.meta.GetFeatureLevel() < PoolLevel {
 		return 0
 	}
@@ -129,7 +150,7 @@ func (w *stateCopy) due(without string) (n int) {
 			n -= int(r.GetWant()) - len(r.GetReserved())
 		}
 	}
-	return max(0, n)
+	return n
 }
 
 // isSetAside reports whether requests for keystores must leave a free key alone, because it is
@@ -170,6 +191,9 @@ type ledger struct {
 	formerHolders map[string]string
 	// returning has the keys whose retirement has ended, until they are usable.
 	returning map[string]bool
+	// extraKeys has the number of keys that the present command has granted to a pod beyond its
+	// request. It is negative if the pod has got fewer.
+	extraKeys map[string]int
 }
 
 type holding struct {
@@ -202,13 +226,14 @@ func newLedger() *ledger {
 		retired: map[string]string{}, seen: map[string]string{},
 		imports: map[string]*imported{}, searches: map[string]*searched{},
 		tokens: map[string]*fsmpb.Token{}, lost: map[string]*lostByPod{},
-		formerHolders: map[string]string{}, returning: map[string]bool{},
+		formerHolders: map[string]string{}, returning: map[string]bool{}, extraKeys: map[string]int{},
 	}
 }
 
 // check updates the ledger for one command, and compares the state with it.
 func (l *ledger) check(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Result, after *stateCopy) {
 	t.Helper()
+	c = l.subtractLost(t, c, res, before)
 	if res.Refusal != nil {
 		require.Equal(t, before.bare, after.bare, "a refusal changed the state: %v", res.Refusal)
 		if res.Refusal.Code == PoolShort {
@@ -221,7 +246,6 @@ func (l *ledger) check(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Resu
 		require.Equal(t, after.meta.GetAppliedTerm(), c.GetSession(), "accepted from a leader that is none")
 	}
 	l.ended = map[string]bool{}
-	c = l.subtractLost(c, before)
 	switch {
 	case c.GetClearLostKeys() != nil:
 		l.clearLost(c.GetClearLostKeys())
@@ -334,7 +358,7 @@ func (l *ledger) allocate(t rapid.TB, c *fsmpb.Allocate, res Result, before, aft
 	if answer.Request == nil {
 		require.Equal(t, uid, answer.Allocation.GetPod().GetUid(), "done, but held by another UID")
 		require.Equal(t, fsmpb.AllocationState_ALLOCATION_STATE_HELD, answer.Allocation.GetState())
-		require.GreaterOrEqual(t, len(answer.Allocation.GetKeys()), int(n), "done, but with fewer keys")
+		require.GreaterOrEqual(t, len(answer.Allocation.GetKeys())+int(answer.Lost), int(n), "done, but with fewer keys")
 	} else {
 		require.Equal(t, uid, answer.Request.GetPod().GetUid(), "told about the request of another UID")
 		require.GreaterOrEqual(t, answer.Request.GetKeys(), n)
@@ -344,7 +368,8 @@ func (l *ledger) allocate(t rapid.TB, c *fsmpb.Allocate, res Result, before, aft
 	mine := had.GetPod().GetUid() == uid
 	enough := mine && len(had.GetKeys()) >= int(n)
 	joined := request.GetPod().GetUid() == uid && request.GetKeys() >= n
-	grown := after.planned() - before.planned()
+	// Other requests may have counted on the pod's keys and losses, and on its stand-ins.
+	grown := after.planned() - before.planned() - int(before.lost[name].GetCount())
 	switch {
 	case had.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING && before.meta.GetFeatureLevel() >= PoolLevel:
 		// The pod takes its quarantined keys back. Requests that waited for them may now need
@@ -352,6 +377,8 @@ func (l *ledger) allocate(t rapid.TB, c *fsmpb.Allocate, res Result, before, aft
 	case joined && request.GetKeys() > n && before.meta.GetFeatureLevel() >= DefaultsLevel:
 		// Other requests may take the keys whose deposits were dropped.
 		require.LessOrEqual(t, grown, 0, "a smaller request planned deposits")
+	case (enough || joined) && before.lost[name] != nil && before.meta.GetFeatureLevel() >= ReturnLevel:
+		require.LessOrEqual(t, grown, 0, "a repeat planned more deposits than it took stand-ins")
 	case enough || joined:
 		require.Equal(t, before.meta.GetNextDeposit(), after.meta.GetNextDeposit(), "a repeat planned deposits")
 	case had != nil && !mine:
@@ -495,7 +522,11 @@ func (l *ledger) checkAllocations(t rapid.TB, c *fsmpb.Command, before, after *s
 					want = keys
 				}
 			}
-			require.Len(t, a.GetKeys(), int(want), "%s was not granted whole by %v", name, c)
+			if after.meta.GetFeatureLevel() >= ReturnLevel {
+				l.extraKeys[name] = len(a.GetKeys()) - int(want)
+			} else {
+				require.Len(t, a.GetKeys(), int(want), "%s was not granted whole by %v", name, c)
+			}
 			require.NotContains(t, after.requests, name)
 		}
 	}
@@ -551,13 +582,13 @@ func checkRequests(t rapid.TB, after *stateCopy) {
 			reserved[string(k)] = name
 		}
 	}
-	if after.due("") > 0 {
+	if after.dueOrFormer("") > 0 {
 		require.Zero(t, after.planned(), "a deposit is planned while a key will be free by time alone")
 	}
 	for pubkey, k := range after.keys {
 		require.Equal(t, reserved[pubkey], k.GetReservedBy())
 		d := after.deposits[pubkey]
-		if k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && reserved[pubkey] == "" && !after.isSetAside(k) {
+		if after.isUnclaimed(k) && !after.isFormer(k) {
 			require.Zero(t, after.planned(), "a deposit is planned while the pool has a key")
 		}
 		if k.GetState() == fsmpb.KeyState_KEY_STATE_DEPOSITING && reserved[pubkey] == "" &&

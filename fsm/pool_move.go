@@ -112,7 +112,7 @@ func (w poolTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool, mayFollow func(*fsmpb
 			freed = append(freed, w.takeKeysFromPod(a, moving)...)
 		}
 		if was.GetPool() != pool.GetId() {
-			w.keys().countLostKeys(was, func(pubkey []byte) bool { return moving[string(pubkey)] })
+			w.keys().countLostKeys(was, was.GetKeys(), func(pubkey []byte) bool { return moving[string(pubkey)] })
 		}
 	}
 	for _, l := range losses {
@@ -251,8 +251,7 @@ func (w poolTxn) takeKeysFromPod(a *fsmpb.Allocation, removed map[string]bool) (
 			keys = append(keys, k)
 		}
 	}
-	w.keys().removeFromAllocation(a.GetPod(), removed)
-	w.keys().recordRemoval(auditaction.AllocationFree, a, removed)
+	w.keys().recordRemoval(auditaction.AllocationFree, a, w.keys().removeFromAllocation(a.GetPod(), removed))
 	return keys
 }
 

@@ -140,6 +140,9 @@ func (w poolTxn) deletePool(c *fsmpb.DeletePool) Result {
 		return Result{Refusal: refusePoolInUse(p.GetName(), keys, pods)}
 	}
 	w.markDeleted(p)
+	if w.follows(lossesOnlyForbidPurchases) {
+		w.keys().deleteLostKeys(p.GetId())
+	}
 	w.record(auditaction.PoolDelete, p.GetName(), "")
 	return Result{}
 }

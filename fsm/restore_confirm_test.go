@@ -135,7 +135,7 @@ func TestRestoreSetsEachKeysStateFromTheBackup(t *testing.T) {
 		r.ask("proven", "2", 1)
 		retired = keys[4]
 		r.retire(RetiredOperator, retired)
-		r.ask("waits", "1", 5) // free keys and new ones
+		r.ask("waits", "1", 7) // free keys and new ones
 		r.generate(4)
 		pending = r.toSign()[0]
 		r.sign(pending)

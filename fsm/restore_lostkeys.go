@@ -22,14 +22,8 @@ func (w restoreTxn) keepLostKeys(old *entryTxn) {
 		}
 		l := withFewerLosses(was, givenBack, stillLost)
 		l.Pool = pool
-		l.Fence = w.nextFence()
 		// The backup may be from after the pod went on with fewer keys.
 		l.Left = min(l.GetLeft(), w.view().keysHeldInPool(l.GetPod(), pool))
-		if saved := w.view().LostKeysOf(l.GetPod(), pool); saved.GetCount() > 0 {
-			l.Count = max(l.GetCount(), saved.GetCount())
-			l.Left = min(l.GetLeft(), saved.GetLeft())
-			l.Pubkeys = unionOfKeys(l.GetPubkeys(), saved.GetPubkeys())
-		}
-		mustInsert(w.txn, tableLostKeys, l)
+		w.keys().mergeLostKeys(l)
 	}
 }

@@ -27,6 +27,9 @@ func (w restoreTxn) rewind(c *fsmpb.FinishRestore, backup *View, old *entryTxn) 
 	for _, r := range collectRows(rowsFrom(w.txn, tableRequests, nil)) {
 		mustDelete(w.txn, tableRequests, r)
 	}
+	for _, r := range collectRows(rowsFrom(w.txn, tableReturnWindows, nil)) {
+		mustDelete(w.txn, tableReturnWindows, r)
+	}
 	for _, k := range collectRows(rowsFrom(w.txn, tableKeys, nil)) {
 		w.rewindKey(k)
 	}

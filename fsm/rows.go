@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 	"iter"
+	"slices"
 
 	"github.com/keysteward/keysteward/fsm/internal/memdb"
 )
@@ -43,6 +44,23 @@ func firstWithPrefix[T any](txn *memdb.Txn, t table[T], index string, prefix []b
 		break
 	}
 	return row
+}
+
+// firstAfter returns the first row of an index with the prefix that follows all rows with the
+// longer prefix after, or nil if there is none. That prefix must end with a byte below 255.
+func firstAfter[T any](txn *memdb.Txn, t table[T], index string, prefix, after []byte) (next T) {
+	passed, err := txn.Count(t.name, index, prefix, after)
+	must(err)
+	if passed == countWithPrefix(txn, t, index, prefix) {
+		return next
+	}
+	from := slices.Clone(after)
+	from[len(from)-1]++
+	must(txn.Ascend(t.name, index, from, func(row any) bool {
+		next = rowOf[T](row, nil)
+		return false
+	}))
+	return next
 }
 
 // countWithPrefix counts the rows of an index whose keys have the prefix.

@@ -253,4 +253,9 @@ const (
 const (
 	// The confirmation of a restore stores which of two fee recipients the operator has chosen.
 	chosenRecipientsAreStored rule = ReturnLevel
+	// No request reserves a key that another pod had last (key_former.go).
+	podsGetTheirKeysBack rule = ReturnLevel
+	// Losses count in every pool, free keys stand in for them, and they pass from pod to pod
+	// (key_lost.go).
+	lossesOnlyForbidPurchases rule = ReturnLevel
 )

@@ -33,6 +33,7 @@ func (w clusterTxn) beginSession(b *fsmpb.BeginSession) Result {
 func (w clusterTxn) tick(t *fsmpb.Tick) Result {
 	w.meta.ClusterTimeMs += min(t.GetElapsedMs(), MaxTickMS)
 	w.keys().expireCountedExits()
+	w.keys().endReturnWindows()
 	w.keys().endLeases()
 	for {
 		a := lowestRow(w.txn, tableAllocations, indexFreeAt)

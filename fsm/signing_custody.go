@@ -13,9 +13,15 @@ type keyRequest struct {
 // request for the missing ones. The result is [Allocated].
 func (w signingTxn) allocateToSigner(c *fsmpb.AllocateToSigner) Result {
 	return w.keys().allocateKeys(keyRequest{
-		Allocate: &fsmpb.Allocate{Pod: c.GetPod(), Keys: c.GetKeys(), PoolOnly: c.GetPoolOnly(), Pool: c.GetPool()},
-		remote:   true, shrink: c.GetShrink() && w.follows(remotePodsShrink),
+		Allocate: asAllocate(c), remote: true, shrink: c.GetShrink() && w.follows(remotePodsShrink),
 	})
+}
+
+func asAllocate(c *fsmpb.AllocateToSigner) *fsmpb.Allocate {
+	return &fsmpb.Allocate{
+		Pod: c.GetPod(), Keys: c.GetKeys(), PoolOnly: c.GetPoolOnly(), Pool: c.GetPool(),
+		CannotPay: c.GetCannotPay(), AcceptsFewer: c.GetAcceptsFewer(),
+	}
 }
 
 // checkCustody refuses a pod that switches between keystores and the remote signer. Such a pod

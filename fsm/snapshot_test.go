@@ -22,7 +22,7 @@ func populatedReplica(t rapid.TB) *replica {
 	r := newReplica(t)
 	r.ok(&fsmpb.SetMember{Member: &fsmpb.Member{NodeId: "n1", RaftAddress: "r"}})
 	r.ok(&fsmpb.SetDepositStatus{Code: "c", Detail: "d"})
-	r.addFreeKeys(4)
+	r.unused(4)
 	r.ask("a", "1", 2)
 	r.free("a", proof(), 500)
 	r.ask("a", "2", 3)

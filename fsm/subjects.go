@@ -37,7 +37,8 @@ type clusterTxn struct{ *entryTxn }
 //     withdrawKeystoreRequests, leaveRequest, takeFromRequest and dropPlannedDeposit.
 //   - Allocations: resumeHolding, removeFromAllocation and recordRemoval.
 //   - The keys that pods have lost: countLostKeys, lossesWithoutHolder, countLosses,
-//     takeLostKeysAlong and trackLosses.
+//     takeLostKeysAlong, mergeLostKeys, deleteLostKeys and trackKey.
+//   - The keys that pods had last: endReturnWindows and upgradeFormerKeys.
 //   - Quarantines: quarantineAfterOtherSigner, confirmStoppedElsewhere, prolongWait, endLeases,
 //     endQuarantine and endQuarantinesWithoutPod.
 //   - The gate, which says whether a key may be used: gate.

@@ -68,7 +68,7 @@ var readSource = sync.OnceValues(func() (source packageSource, err error) {
 
 var subjectFiles = map[string]*regexp.Regexp{
 	"clusterTxn": regexp.MustCompile(`^(session|feature|network)\.`),
-	"keyTxn":     regexp.MustCompile(`^key_`),
+	"keyTxn":     regexp.MustCompile(`^(legacy_)?key[_.]`),
 	"poolTxn":    regexp.MustCompile(`^(legacy_)?pool[_.]`),
 	"depositTxn": regexp.MustCompile(`^(legacy_)?deposit[_.]`),
 	"signingTxn": regexp.MustCompile(`^(legacy_)?signing[_.]`),

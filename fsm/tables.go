@@ -51,9 +51,8 @@ var tableKeys = declare(tableSpec[*fsmpb.Key]{
 		{indexReservedDepositing, isReservedDepositing, poolOrdinalKey},
 		{indexDue, quarantineEnds, poolOrdinalKey},
 		{indexAwaitsOperator, awaitsOperator, poolFenceOrdinalKey},
-		{indexFreeAfterPod, isFreeAfterAPod, func(k *fsmpb.Key) []byte {
-			return append(lostKeysID(podNamed(k.GetFormerHolder()), PoolID(k)), ordinalKey(k)...)
-		}},
+		{indexFormer, isFormerKey, formerKeyID},
+		{indexUnused, isUnusedKey, poolOrdinalKey},
 		{indexAwaitedImports, isAwaitedImport, poolFenceOrdinalKey},
 		{indexSharedOrUnplaced, isSharedOrUnplaced, poolOrdinalKey},
 		{indexOffered, awaitsDeposit, func(k *fsmpb.Key) []byte { return inPoolOrder(PoolID(k), k.GetIndex()) }},
@@ -370,8 +369,20 @@ var tableErasures = declare(tableSpec[*fsmpb.Erasure]{
 var tableLostKeys = declare(tableSpec[*fsmpb.LostKeys]{
 	name:    "lost_keys",
 	place:   31,
-	id:      func(l *fsmpb.LostKeys) []byte { return lostKeysID(l.GetPod(), l.GetPool()) },
+	id:      func(l *fsmpb.LostKeys) []byte { return podInPoolID(l.GetPod(), l.GetPool()) },
 	restore: restoreRule{rows: merged}, // keepLostKeys
+})
+
+var tableReturnWindows = declare(tableSpec[*fsmpb.ReturnWindow]{
+	name:  "return_windows",
+	place: 32,
+	id:    func(r *fsmpb.ReturnWindow) []byte { return podInPoolID(r.GetPod(), r.GetPool()) },
+	indexes: []index[*fsmpb.ReturnWindow]{
+		{indexOrder, nil, func(r *fsmpb.ReturnWindow) []byte {
+			return append(orderKey(r.GetUntilMs()), podInPoolID(r.GetPod(), r.GetPool())...)
+		}},
+	},
+	restore: restoreRule{rows: dropped},
 })
 
 // tableAudit has the whole log in one row. A snapshot ends with one record for each of its

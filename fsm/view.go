@@ -16,6 +16,8 @@ import (
 type View struct {
 	txn  *memdb.Txn
 	from *store
+	// meta is set only by [entryTxn.viewWithMeta].
+	meta *fsmpb.Meta
 }
 
 // View returns a snapshot of the current state.
@@ -25,7 +27,12 @@ func (s *store) view() *View { return &View{txn: s.db.Txn(false), from: s} }
 
 // Meta returns the cluster-wide values of the state, such as its counters, cluster time and feature
 // level.
-func (v *View) Meta() *fsmpb.Meta { return rowByID(v.txn, tableMeta, []byte{0}) }
+func (v *View) Meta() *fsmpb.Meta {
+	if v.meta != nil {
+		return v.meta
+	}
+	return rowByID(v.txn, tableMeta, []byte{0})
+}
 
 // Key returns the key with the public key (48 bytes), or nil if it is unknown.
 func (v *View) Key(pubkey []byte) *fsmpb.Key { return rowByID(v.txn, tableKeys, pubkey) }
@@ -63,8 +70,15 @@ func (v *View) Shortfall() (n int) {
 	return n
 }
 
+// NeedsDeposit reports whether a request waits for a deposit that is not signed yet.
+func (v *View) NeedsDeposit(r *fsmpb.Request) bool {
+	isUnsigned := func(pubkey []byte) bool { return isPlanned(v.Deposit(pubkey)) }
+	return (isUnfilled(r) && v.shortfallOf(r.GetPool()) > 0) || slices.ContainsFunc(r.GetReserved(), isUnsigned)
+}
+
 func (v *View) shortfallOf(pool uint32) int {
-	lacking := unreservedDemand(v.txn, pool) - dueKeys(v.txn, v.Meta(), pool)
+	lacking := unreservedDemand(v.txn, pool)
+	lacking -= coveringKeys(v.txn, v.Meta(), pool, lacking)
 	return max(0, min(max(lacking, sharedKeyShortfall(v.PoolByID(pool))), remainingDeposits(v.txn, pool)))
 }
 

@@ -92,7 +92,8 @@ var brokenRules = map[string]brokenRule{
 
 	"the latest request counts": {"key_allocate.go", "if w.follows(latestRequestCounts) {", "if false {"},
 	"imported keys are due":     {"key_due.go", "if importedKeysAreDue.holdsIn(meta) {", "if false {"},
-	"lost keys are not bought":  {"key_allocate.go", "c = w.withoutLostKeys(c)", ""},
+	"lost keys are not bought":  {"key_allocate.go", "c.Keys -= lost + unbought", ""},
+	"pods get their keys back":  {"key_assign.go", "w.firstKey(indexUnused, pool)", "w.firstKey(indexFree, pool)"},
 	"lost keys carry over":      {"restore_rewind.go", "w.keepLostKeys(old)", ""},
 
 	"outsiders keep the record": {"signing_justified.go", ", v.OutsideSource(pubkey))", ")"},
@@ -103,8 +104,9 @@ var brokenRules = map[string]brokenRule{
 // checks.
 var secondGuards = map[string]brokenRule{
 	"bans carry over": {"restore_sides.go", "if side == ", `if field.Name() == "no_keystores" || side == `},
-	// This invariant would stop the history before any harm is done, so it is removed too.
-	"a change ends the bound": {"signing_source.go", "if h.GetSourceBound() != nil && (", "if false && ("},
+	// These invariants would stop the history before any harm is done, so they are removed too.
+	"pods get their keys back": {"invariants.go", "c.checkFormerKeys()", ""},
+	"a change ends the bound":  {"signing_source.go", "if h.GetSourceBound() != nil && (", "if false && ("},
 }
 
 func brokenBuilds() brokenbuild.Set {

@@ -76,7 +76,9 @@ func TestModelFailsWithAnyRuleSwitchedOff(t *testing.T) {
 	const model = "-test.run=^TestRestoresInAnyHistory$"
 	tests := brokenBuilds().CompileTests(t)
 	tests.RequireIntactPasses(t, model)
-	for _, rule := range []string{"the latest request counts", "imported keys are due", "lost keys are not bought"} {
+	for _, rule := range []string{
+		"the latest request counts", "imported keys are due", "lost keys are not bought", "pods get their keys back",
+	} {
 		t.Run("sequences/"+rule, func(t *testing.T) {
 			t.Parallel()
 			failure := tests.Run(t, rule, "-test.run=^TestDemandInAnySequence$",

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -17,6 +18,8 @@ type demand struct {
 	asked map[string]int
 	// losses is forgotten with the cluster's disks.
 	losses map[podInPool]*podLosses
+	// lastHolders has the name of the pod that held a key last. A restore empties it.
+	lastHolders map[string]string
 }
 
 type podInPool struct{ pod, pool string }
@@ -27,7 +30,9 @@ type podLosses struct {
 	keys    map[string]bool
 }
 
-func newDemand() demand { return demand{asked: map[string]int{}, losses: map[podInPool]*podLosses{}} }
+func newDemand() demand {
+	return demand{asked: map[string]int{}, losses: map[podInPool]*podLosses{}, lastHolders: map[string]string{}}
+}
 
 const fewerAfterRestore = "fewer keys than asked for"
 
@@ -44,6 +49,9 @@ var demandTheme = theme{
 		"move",
 		"release ask-two lead",
 		"import-new ask-five lead",
+		"ask-other lead restart",
+		"import-new ask-other restart",
+		"exit-held rename lead",
 		"import",
 		"undo-retire",
 		"clear-lost ask-two lead mine lead",
@@ -76,6 +84,19 @@ func (w *world) askFor(keys uint32) {
 	}
 }
 
+// askAsOther sends a request that needs more keys than the pod m ever has.
+func (w *world) askAsOther() { w.try(&fsmpb.AllocateToSigner{Pod: w.pod("other"), Keys: 7}) }
+
+// replaceM stops the pod m. The pod that takes its place has this name, and repeats its request.
+func (w *world) replaceM(name string) {
+	if a := w.view().Allocation("ns", "m"); a != nil {
+		keys := uint32(w.asked[a.GetPod().GetUid()])
+		w.releaseStopped(a)
+		w.restarts[name]++
+		w.try(&fsmpb.AllocateToSigner{Pod: w.pod(name), Keys: keys})
+	}
+}
+
 func (w *world) exitHeld() {
 	k := pick(w, w.keys(func(k *fsmpb.Key) bool { return k.GetHolder() != nil }))
 	w.try(&fsmpb.RetireKeys{Pubkeys: [][]byte{k.GetPubkey()}, Reason: RetiredExited})
@@ -102,10 +123,81 @@ func (w *world) noteDemand(before *View, body proto.Message) {
 		}
 	}
 	w.forgetReturnedKeys()
+	if w.level >= ReturnLevel {
+		w.followGrants(before)
+		w.checkWaitingPods()
+	}
 }
 
-// noteRequest takes any lower number as the operator's answer to the losses, as it takes a request
-// for keys that others pay. A pod that has given up keys had a higher number before.
+// followGrants notes who holds which key, and follows the losses that the state has lowered for a
+// key that needed no payment. Those pass to the pod whose count has risen, if there is one.
+func (w *world) followGrants(before *View) {
+	if w.view().RestoreOpen() {
+		clear(w.lastHolders)
+		return
+	}
+	tookOthersKey := false
+	for a := range w.view().Allocations() {
+		for _, key := range a.GetKeys() {
+			was := before.Key(key)
+			name := a.GetPod().FullName()
+			tookOthersKey = tookOthersKey || (was.GetHolder().FullName() != name && was.GetFormerHolder() != name)
+			w.lastHolders[string(key)] = name
+		}
+	}
+	if !tookOthersKey {
+		return
+	}
+	byName := func(a, b podInPool) int { return cmp.Or(cmp.Compare(a.pod, b.pod), cmp.Compare(a.pool, b.pool)) }
+	for _, id := range slices.SortedFunc(maps.Keys(w.losses), byName) {
+		pool := w.view().Pool(id.pool).GetId()
+		rise := func(pod string) int {
+			p := testPod(pod, "")
+			return int(w.view().LostKeysOf(p, pool).GetCount()) - int(before.LostKeysOf(p, pool).GetCount())
+		}
+		keys := slices.Sorted(maps.Keys(w.losses[id].keys))
+		keys = keys[:min(len(keys), max(0, -rise(id.pod)))]
+		for _, key := range keys {
+			delete(w.losses[id].keys, key)
+		}
+		for l := range w.view().LostKeys() {
+			n := min(len(keys), rise(l.GetPod().GetName()))
+			if n <= 0 || l.GetPool() != pool {
+				continue
+			}
+			heir := w.lossesOf(podInPool{l.GetPod().GetName(), id.pool})
+			for _, key := range keys[:n] {
+				heir.keys[key] = true
+			}
+			heir.ordered = max(heir.ordered, int(l.GetLeft()+l.GetCount()), w.asked[w.pod(l.GetPod().GetName()).GetUid()])
+			keys = keys[n:]
+		}
+	}
+}
+
+// checkWaitingPods is the mirror of [world.checkDemand].
+func (w *world) checkWaitingPods() {
+	for r := range w.view().Requests() {
+		for _, key := range r.GetReserved() {
+			pod := podNamed(w.lastHolders[string(key)])
+			waits := w.view().Request(pod.GetNamespace(), pod.GetName())
+			// A key that returns belongs to the pod that has lost it, and a shared key to none.
+			isStillOwn := w.view().Key(key).GetFormerHolder() == w.lastHolders[string(key)]
+			isOthers := waits != nil && waits.GetPool() == r.GetPool() && waits.GetSeq() != r.GetSeq()
+			w.forbid(isStillOwn && isOthers, keyKeptFromPod, "%s waits for %s", pod.FullName(), r.GetPod().FullName())
+		}
+	}
+}
+
+func (w *world) lossesOf(id podInPool) *podLosses {
+	if w.losses[id] == nil {
+		w.losses[id] = &podLosses{keys: map[string]bool{}}
+	}
+	return w.losses[id]
+}
+
+// noteRequest takes any lower number as the operator's answer to the losses. A pod that has given
+// up keys had a higher number before.
 func (w *world) noteRequest(before *View, p *fsmpb.Pod, poolName string, keys int) {
 	w.asked[p.GetUid()] = keys
 	pool := w.view().Pool(poolName)
@@ -121,22 +213,23 @@ func (w *world) noteRequest(before *View, p *fsmpb.Pod, poolName string, keys in
 			had++
 		}
 	}
-	if keys < max(l.ordered, had) || pool.GetSettings().GetExternal() {
+	if keys < max(l.ordered, had) || w.countsNoLosses(pool) {
 		delete(w.losses, id)
 	}
+}
+
+func (w *world) countsNoLosses(pool *fsmpb.Pool) bool {
+	return w.level < ReturnLevel && pool.GetSettings().GetExternal()
 }
 
 func (w *world) noteLoss(before *View, was *fsmpb.Key) {
 	holder := was.GetHolder()
 	pool := before.PoolOf(was)
-	if holder == nil || w.isUsableIn(was.GetPubkey(), pool) || before.Pool(pool).GetSettings().GetExternal() {
+	if holder == nil || w.isUsableIn(was.GetPubkey(), pool) || w.countsNoLosses(before.Pool(pool)) {
 		return
 	}
 	id := podInPool{holder.GetName(), pool}
-	if w.losses[id] == nil {
-		w.losses[id] = &podLosses{keys: map[string]bool{}}
-	}
-	l := w.losses[id]
+	l := w.lossesOf(id)
 	held := len(before.Allocation("ns", id.pod).GetKeys())
 	requested := int(before.Request("ns", id.pod).GetKeys())
 	l.ordered = max(l.ordered, w.asked[holder.GetUid()], max(held, requested)+len(l.keys))

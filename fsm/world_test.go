@@ -271,6 +271,7 @@ const (
 	paidForDeletedPod    harm = "a deposit is paid while a released pod has keys again"
 	paidForImport        harm = "a deposit is paid in place of an imported key"
 	paidForFormerRequest harm = "a deposit is paid for a request that the pod has lowered"
+	keyKeptFromPod       harm = "a pod waits while a key that it had last is only reserved for another"
 	lostKeyBought        harm = "a deposit is paid in place of a key that a pod has lost"
 	podForgotten         harm = "a key is used while a pod that the cluster knew has its keystore"
 	rehearsalPays        harm = "a rehearsal signs a transaction"
@@ -336,6 +337,9 @@ var actions = map[string]func(*world){
 	"ask-one":    func(w *world) { w.askFor(1) },
 	"ask-two":    func(w *world) { w.askFor(2) },
 	"ask-five":   func(w *world) { w.askFor(5) },
+	"ask-other":  (*world).askAsOther,
+	"restart":    func(w *world) { w.replaceM("m") },
+	"rename":     func(w *world) { w.replaceM("renamed") },
 	"exit-held":  (*world).exitHeld,
 	"clear-lost": (*world).clearLost,
 

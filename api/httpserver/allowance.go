@@ -44,14 +44,11 @@ func keepsSigning(view *fsm.View, cmd *fsmpb.Command) bool {
 	if p := cmd.GetRenewLease().GetPod(); p != nil {
 		return view.Allocation(p.GetNamespace(), p.GetName()).GetCode() != fsm.CodeLeaseExpired
 	}
-	asked := cmd.GetAllocateToSigner()
-	if asked == nil {
+	if cmd.GetAllocateToSigner() == nil {
 		return false
 	}
-	a := view.Allocation(asked.GetPod().GetNamespace(), asked.GetPod().GetName())
-	return a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD &&
-		a.GetPod().GetUid() == asked.GetPod().GetUid() &&
-		len(a.GetKeys()) == int(view.KeysAfterLosses(a.GetPod(), a.GetPool(), asked.GetKeys()))
+	outlook := view.ForeseeAllocation(cmd)
+	return outlook.Held != nil && len(outlook.Held.GetKeys()) == outlook.Keys
 }
 
 // completesImport reports whether a command confirms or retires a key whose import has paid for

@@ -105,9 +105,6 @@ func (v *viewRequest) addParts(page *podPage, s *search, pods []listedPod) {
 }
 
 func (v *viewRequest) addLostKeys(page *podPage) {
-	if v.cfg.Validators.PoolOnly {
-		return
-	}
 	for l := range v.state.LostKeys() {
 		p := l.GetPod()
 		pool := v.state.PoolName(l.GetPool())

@@ -99,10 +99,9 @@ func TestRepeatOfWaitingRequestProposesNothing(t *testing.T) {
 	require.Zero(t, h.node.barriers, "the command confirmed the leadership")
 	for range 5 {
 		require.Equal(t, http.StatusAccepted, h.allocate("web-0", "uid-1", 2, "").Code)
-		require.Equal(t, http.StatusAccepted, h.allocate("web-0", "uid-1", 1, "").Code)
 	}
 	require.Equal(t, 1, h.node.proposals())
-	require.Equal(t, 10, h.node.barriers, "the leader was confirmed each time")
+	require.Equal(t, 5, h.node.barriers, "the leader was confirmed each time")
 	h.allocate("web-0", "uid-1", 3, "")
 	require.Equal(t, 2, h.node.proposals(), "more is a change")
 	h.allocate("web-0", "uid-2", 3, "")

@@ -9,7 +9,6 @@ import (
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/api/wire"
@@ -93,36 +92,6 @@ func TestLostKeysAreListedAndCleared(t *testing.T) {
 	second := read[wire.LostKeysList](t, h.get("/v1/lost-keys")).Pods[0]
 	require.Equal(t, http.StatusNoContent, h.do(access.RoleOperator, http.MethodDelete, path(second), "").Code)
 	require.Len(t, h.assignKeys("web-0", "uid-2", 2).Keys, 2)
-}
-
-func TestFreeKeyReplacesALostOneWhileDepositsAreOff(t *testing.T) {
-	t.Parallel()
-	h := atNewestLevel(t)
-	h.exited(h.assignKeys("web-0", "uid-1", 2).Keys[0])
-	h.assignKeys("web-1", "uid-1", 1)
-	require.Equal(t, http.StatusNoContent, h.release("default", "web-1", h.fence("web-1"), "").Code)
-	h.change(func(c *api.Config) { c.Validators.PoolOnly = true })
-	require.Len(t, read[wire.Allocation](t, h.allocate("web-0", "uid-1", 2, "")).Keys, 2)
-}
-
-func TestCommandLineThatCountsItsKeysBuysNoLostKey(t *testing.T) {
-	t.Parallel()
-	h := atNewestLevel(t)
-	old := header("User-Agent", "keysteward/0.11.0")
-	remote := h.remoteKeys("remote", "uid-1", 2).Keys
-	h.exited(remote[0])
-	got := read[wire.Allocation](t, h.post(remoteRequest("remote", "uid-1", 2), "", old))
-	require.ElementsMatch(t, remote, got.Keys)
-
-	h.exited(h.assignKeys("files", "uid-2", 2).Keys[0])
-	_, recipient, err := wire.NewRecipient(wire.KEMX25519)
-	require.NoError(t, err)
-	request := wire.AllocationRequest{Namespace: "default", Pod: "files", PodUID: "uid-2", Keys: 2}
-	request.Recipient = recipient
-	reason := read[wire.PendingAllocation](t, h.post(request, "", old)).Reason
-	require.Equal(t, "keys-lost", reason.Code)
-	require.Contains(t, reason.Detail, "--keys 1")
-	require.Zero(t, h.node.View().Shortfall())
 }
 
 func TestRequestWaitsForTheConfirmationOfImportedKeys(t *testing.T) {

@@ -2,11 +2,11 @@ package validators
 
 import (
 	"cmp"
-	"errors"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/internal/problem"
-	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -23,8 +23,6 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 		return httpserver.Answer{}, err
 	}
 	body.Pool = httpserver.PoolName(body.Pool)
-	body.poolOnly = s.cfg.PoolOnly
-	body.countsKeys = countsKeys.MatchString(c.Request().UserAgent())
 	if !c.Caller.InPool(body.Pool) {
 		pool := problem.Quote(cmp.Or(body.Pool, fsm.DefaultPool))
 		return httpserver.Answer{}, c.DenyAccess("pool " + pool + "; name a pool with --pool")
@@ -38,13 +36,7 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 			return httpserver.Answer{}, err
 		}
 	}
-	if view := c.Node().View(); s.holdsDeposits(view, body) {
-		available, admitted := s.cfg.Izar.Admit(view, body.izarRequest(view))
-		if !admitted {
-			return s.waitForIzar(view, body, available), nil
-		}
-		body.lowerTo(view, available)
-	}
+	body.command = s.allocationCommand(c.Node().View(), body)
 	poll := beginPoll(c, body, wait)
 	defer poll.slot.Leave()
 	return s.awaitKeys(c, body, poll)
@@ -56,12 +48,13 @@ func (s *Service) awaitKeys(c *httpserver.Call, body allocationBody, poll *alloc
 	for poll.waitUntilCommandIsDue() {
 		view := poll.view
 		// A correction must not wait, or the mistake is paid. It gets no secrets any sooner.
-		corrects := lowersPendingRequest(view, body)
+		outlook := body.outlook(view)
+		corrects := outlook.IsLower
 		if refusal := withheldKeystores(view, body); refusal != nil && !corrects {
 			return answerWithheld(view, body, refusal)
 		}
-		if reason, waits := s.delaysKeystores(view, body, heldAllocation(view, body)); waits && !corrects {
-			return waitForKeystores(view, body, reason), nil
+		if s.signedRecently(view, body, outlook.Held) && !corrects {
+			return waitForKeystores(view, body, recentlySigned), nil
 		}
 		if err := poll.admitAgain(); err != nil {
 			return httpserver.Answer{}, err
@@ -72,10 +65,7 @@ func (s *Service) awaitKeys(c *httpserver.Call, body allocationBody, poll *alloc
 		if err := s.limitRepeats(c, view, body); err != nil {
 			return httpserver.Answer{}, err
 		}
-		got, err := s.proposeAllocation(c, body)
-		if !s.cfg.PoolOnly && errors.Is(err, fsm.Refused(fsm.PoolShort)) {
-			return s.waitForIzar(c.Node().View(), body, 0), nil
-		}
+		got, err := proposeAllocation(c, body)
 		if err != nil {
 			return httpserver.Answer{}, err
 		}
@@ -90,20 +80,6 @@ func (s *Service) awaitKeys(c *httpserver.Call, body allocationBody, poll *alloc
 	return poll.answerWithoutKeys()
 }
 
-func lowersPendingRequest(view *fsm.View, body allocationBody) bool {
-	pending := int(view.Request(body.Namespace, body.Pod).GetKeys())
-	return view.Meta().GetFeatureLevel() >= fsm.DefaultsLevel && pending > body.keysToGet(view)
-}
-
-// delaysKeystores returns why the keystores of an allocation must wait, although the state machine
-// would give them out. The allocation may be nil.
-func (s *Service) delaysKeystores(view *fsm.View, body allocationBody, a *fsmpb.Allocation) (wire.Reason, bool) {
-	if reason, lacks := lacksKeystores(body, a); lacks {
-		return reason, true
-	}
-	return recentlySigned, s.signedRecently(view, body, a)
-}
-
 // isGranted reports whether the pod holds all keys that it gets. If it does and secrets were
 // requested, the command has also written the audit record for their disclosure.
 func isGranted(got fsm.Allocated, body allocationBody) bool {
@@ -112,27 +88,36 @@ func isGranted(got fsm.Allocated, body allocationBody) bool {
 		a.GetPod().GetUid() == body.PodUID
 }
 
-func (s *Service) proposeAllocation(c *httpserver.Call, body allocationBody) (fsm.Allocated, error) {
-	poolOnly := s.forbidsDeposits(c.Node().View(), body)
+// allocationCommand returns the command for a request, with what this leader's settings allow.
+func (s *Service) allocationCommand(view *fsm.View, body allocationBody) *fsmpb.Command {
+	keys := uint32(body.Keys) //nolint:gosec // checked against MaxKeysPerPod
+	var cannotPay, acceptsFewer bool
+	if view.Meta().GetFeatureLevel() >= fsm.ReturnLevel {
+		hasSeed := view.Secret(fsm.SecretSeed) != nil
+		cannotPay = s.cfg.Unfunded || !hasSeed || s.cfg.Izar.Applies()
+		acceptsFewer = s.cfg.Izar.Applies() && hasSeed && view.MayPayFor(view.Pool(body.Pool).GetId())
+	}
+	if body.RemoteSigner {
+		return fsmpb.NewCommand(&fsmpb.AllocateToSigner{
+			Pod: body.pod(), Keys: keys, Pool: body.Pool, Shrink: body.Shrink,
+			PoolOnly: s.cfg.PoolOnly, CannotPay: cannotPay, AcceptsFewer: acceptsFewer,
+		})
+	}
+	return fsmpb.NewCommand(&fsmpb.Allocate{
+		Pod: body.pod(), Keys: keys, Pool: body.Pool,
+		Disclose: body.Recipient != nil, SlashingProtection: body.SlashingProtection,
+		PoolOnly: s.cfg.PoolOnly, CannotPay: cannotPay, AcceptsFewer: acceptsFewer,
+	})
+}
+
+func proposeAllocation(c *httpserver.Call, body allocationBody) (fsm.Allocated, error) {
 	if body.RemoteSigner {
 		sees := func(p *fsmpb.Pod) bool { return c.Caller.Sees(p.GetNamespace(), p.GetName()) }
 		if refusal := c.Node().View().RefuseSharedUID(body.pod(), sees); refusal != nil {
 			return fsm.Allocated{}, refusal
 		}
-		return httpserver.ProposeFor[fsm.Allocated](c, fsmpb.NewCommand(&fsmpb.AllocateToSigner{
-			Pod:      body.pod(),
-			Keys:     uint32(body.Keys), //nolint:gosec // checked against MaxKeysPerPod
-			PoolOnly: poolOnly, Pool: body.Pool, Shrink: body.Shrink,
-		}))
 	}
-	return httpserver.ProposeFor[fsm.Allocated](c, fsmpb.NewCommand(&fsmpb.Allocate{
-		Pod:      body.pod(),
-		Keys:     uint32(body.Keys), //nolint:gosec // checked against MaxKeysPerPod
-		Disclose: body.Recipient != nil,
-		PoolOnly: poolOnly, Pool: body.Pool,
-
-		SlashingProtection: body.SlashingProtection,
-	}))
+	return httpserver.ProposeFor[fsm.Allocated](c, proto.CloneOf(body.command))
 }
 
 // answerGranted answers 200, or 202 if the pod holds the keys but must not get their secrets yet.
@@ -140,17 +125,16 @@ func (s *Service) answerGranted(c *httpserver.Call, body allocationBody, got fsm
 	view := c.Node().View()
 	a := got.Allocation
 	granted := new(allocationOf(view, a))
-	granted.LostKeys = int(got.Lost) + body.unbought
-	granted.UnboughtKeys = body.unbought
-	listLostKeysToo(view, body, granted)
+	granted.LostKeys = int(got.Lost + got.Unbought)
+	granted.UnboughtKeys = int(got.Unbought)
 	if body.SlashingProtection {
 		granted.SlashingProtection = s.watermarks(c.Context(), view, a)
 	}
 	if body.Recipient == nil {
 		return httpserver.OK(granted), nil
 	}
-	if reason, waits := s.delaysKeystores(view, body, a); waits {
-		return waitForKeystores(view, body, reason), nil
+	if s.signedRecently(view, body, a) {
+		return waitForKeystores(view, body, recentlySigned), nil
 	}
 	if got.Withheld != nil {
 		return answerWithheld(view, body, got.Withheld)

@@ -51,7 +51,7 @@ func beginPoll(c *httpserver.Call, body allocationBody, wait time.Duration) *all
 // the case if the request is new, was withdrawn, or has its keys ready. The result is false if the
 // poll ends first.
 func (p *allocationPoll) waitUntilCommandIsDue() bool {
-	for p.last == pollProposed || isPending(p.view, p.body) {
+	for p.last == pollProposed || p.body.outlook(p.view).IsPending {
 		if !p.waitForChange() {
 			return false
 		}
@@ -92,7 +92,7 @@ func (p *allocationPoll) reasonChanged() bool {
 // poll must not store it again, because its caller may have gone unnoticed, and a later request
 // counts. A caller that is still there repeats it.
 func (p *allocationPoll) isSuperseded() bool {
-	return p.last == pollWaited && heldAllocation(p.view, p.body) == nil
+	return p.last == pollWaited && p.body.outlook(p.view).Held == nil
 }
 
 // admitAgain authorizes the caller again, unless the request has only just arrived.
@@ -124,20 +124,4 @@ func (p *allocationPoll) answerWithoutKeys() (httpserver.Answer, error) {
 	}
 	status := pendingStatus(p.view, &p.call.Caller, p.body)
 	return httpserver.Pending(status, retryAfter(status)), nil
-}
-
-// isPending reports whether the state already contains this request, so that another command would
-// change nothing.
-func isPending(view *fsm.View, body allocationBody) bool {
-	r := view.Request(body.Namespace, body.Pod)
-	keys := int(r.GetKeys())
-	wanted := body.keysToGet(view)
-	samePod := r.GetPod().GetUid() == body.PodUID
-	keysFit := keys == wanted || (keys > wanted && !body.Shrink && !replacesRequests(view))
-	sameSigner := r.GetRemote() == body.RemoteSigner
-	protectionFits := !r.GetBlocked() || r.GetSlashingProtection() == body.SlashingProtection
-	if !samePod || !keysFit || !sameSigner || !protectionFits {
-		return false
-	}
-	return view.PoolByID(r.GetPool()).GetName() == body.Pool
 }

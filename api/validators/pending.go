@@ -26,7 +26,6 @@ const (
 	reasonQuarantine  = "quarantine"
 	reasonPoolEmpty   = "pool-empty"
 	reasonPaused      = "paused"
-	reasonKeysLost    = "keys-lost"
 
 	reasonRecentlySigned = "recently-signed"
 )
@@ -80,8 +79,14 @@ func PendingOf(view *fsm.View, c *access.Caller, r *fsmpb.Request) wire.PendingA
 			deposits[view.Deposit(pubkey).GetState()]++
 		}
 	}
+	open, kept := view.FormerKeysFor(r)
+	p.Ready += open
 	p.Missing = max(0, p.Keys-p.Held-p.Ready-p.Depositing)
 	p.Reason = reasonFor(view, c, r, a, p, deposits)
+	if kept > 0 {
+		p.Reason.Detail += fmt.Sprintf("; %s kept for 15 minutes after a release, because the pod may return",
+			format.Plural(kept, "free key"))
+	}
 	if p.Reason.Code != reasonQuarantine && view.AwaitsConfirmation(r) {
 		p.Reason.Detail += "; imported keys are also awaited, until " + untilConfirmed
 	}
@@ -109,12 +114,13 @@ func supersededStatus(view *fsm.View, body allocationBody, r *fsmpb.Request) wir
 }
 
 // reasonCode returns why a request is pending. Of several reasons, it returns the one that must be
-// resolved first. Its cost does not depend on the number of keys.
+// resolved first.
 func reasonCode(view *fsm.View, r *fsmpb.Request) string {
-	lacks := len(r.GetReserved()) < int(r.GetWant())
+	open, _ := view.FormerKeysFor(r)
+	lacks := len(r.GetReserved())+open < int(r.GetWant())
 	status := view.DepositStatus().GetCode()
-	if status == string(waiting.BeforeIzar) {
-		status = "" // A request that waits for this reason is not stored.
+	if status == string(waiting.BeforeIzar) && !view.NeedsDeposit(r) {
+		status = "" // That reason lasts for weeks, and signed deposits continue.
 	}
 	switch {
 	case r.GetBlocked():

@@ -28,21 +28,12 @@ type allocationBody struct {
 	wire.AllocationRequest
 	Recipient *wire.Recipient `json:"recipient"`
 
-	// poolOnly is set if the cluster makes no deposits.
-	poolOnly bool
-	// countsKeys is set if the caller matches [countsKeys].
-	countsKeys bool
-	// unbought is the number by which Keys was lowered, because deposits wait for the Izar fork.
-	unbought int
+	// command is what the request proposes.
+	command *fsmpb.Command
 }
 
-// keysToGet returns the number of keys that the pod asks for, less those that it has lost.
-func (b *allocationBody) keysToGet(view *fsm.View) int {
-	if b.poolOnly {
-		return int(b.Keys)
-	}
-	asked := uint32(b.Keys) //nolint:gosec // checked against MaxKeysPerPod
-	return int(view.KeysAfterLosses(b.pod(), view.Pool(b.Pool).GetId(), asked))
+func (b *allocationBody) outlook(view *fsm.View) fsm.AllocationOutlook {
+	return view.ForeseeAllocation(b.command)
 }
 
 func (b *allocationBody) pod() *fsmpb.Pod {
@@ -110,24 +101,9 @@ func checkRecipient(r wire.Recipient) error {
 	return nil
 }
 
-// heldAllocation returns the pod's allocation if the pod already holds all the keys that it gets,
-// and has no pending request that this one must replace. Otherwise it returns nil.
-func heldAllocation(view *fsm.View, body allocationBody) *fsmpb.Allocation {
-	a := view.Allocation(body.Namespace, body.Pod)
-	holds := a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD && a.GetPod().GetUid() == body.PodUID
-	waits := view.Request(body.Namespace, body.Pod).GetPod().GetUid() == body.PodUID
-	if !holds || (waits && replacesRequests(view)) || len(a.GetKeys()) < body.keysToGet(view) {
-		return nil
-	}
-	return a
-}
-
-// replacesRequests reports whether a smaller request replaces a pod's pending one.
-func replacesRequests(view *fsm.View) bool { return view.Meta().GetFeatureLevel() >= fsm.DefaultsLevel }
-
 // limitRepeats rate-limits requests for keys that the pod already holds.
 func (s *Service) limitRepeats(c *httpserver.Call, view *fsm.View, body allocationBody) error {
-	a := heldAllocation(view, body)
+	a := body.outlook(view).Held
 	if a == nil {
 		return nil
 	}

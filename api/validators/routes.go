@@ -86,7 +86,7 @@ func (s *Service) Routes() []httpserver.Route {
 		op(post, "/v1/allocations/{namespace}/{pod}/lease", renewers.WithSessions(), onLeader,
 			s.renewLease, "podUid", "fence", "begin").
 			OnAnyNetwork(),
-		op(get, "/v1/lost-keys", ownReaders.WithSessions(), reads, s.listLostKeys),
+		op(get, "/v1/lost-keys", ownReaders.WithSessions(), reads, listLostKeys),
 		op(del, "/v1/lost-keys/{pool}/{namespace}/{pod}", podChangers.NoSessions(), onLeader, clearLostKeys, "fence"),
 		op(get, "/v1/keys", ownReaders.WithSessions(), reads, requireKnownPool(s.listKeys), "pool",
 			"state", "validatorIndex", "namespace", "pod", "cursor", "limit"),

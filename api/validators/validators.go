@@ -80,8 +80,10 @@ type Config struct {
 	// PoolOnly rejects requests for which there are not enough free keys. It is set if the cluster
 	// makes no new deposits.
 	PoolOnly bool
-	// Izar makes top-ups and the requests that need a deposit wait while it applies. It may be nil.
-	Izar *izar.Hold
+	// Unfunded is set if the servers have no funding account or no execution client.
+	Unfunded bool
+	// Izar refuses top-ups, and lets pods start with fewer keys, while it applies. It may be nil.
+	Izar izar.Hold
 	// Witness selects what counts as proof that a pod has stopped: [WitnessNone], [WitnessOperator]
 	// or [WitnessKubernetes].
 	Witness string

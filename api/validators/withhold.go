@@ -23,7 +23,7 @@ func withheldKeystores(view *fsm.View, body allocationBody) *fsm.Refusal {
 	if body.Recipient == nil {
 		return nil
 	}
-	if a := heldAllocation(view, body); a != nil && !a.GetRemote() {
+	if a := body.outlook(view).Held; a != nil && !a.GetRemote() {
 		return view.WithholdsKeystores(a)
 	}
 	if pause := view.FirstPause(fsm.TargetsOfPod(body.pod(), cmp.Or(body.Pool, fsm.DefaultPool))); pause != nil {
@@ -65,7 +65,7 @@ func waitForKeystores(view *fsm.View, body allocationBody, reason wire.Reason) h
 		p.Held = len(a.GetKeys())
 		p.Since = httpserver.Time(a.GetSinceWallMs())
 	}
-	p.Keys = max(p.Held, body.keysToGet(view))
+	p.Keys = max(p.Held, body.outlook(view).Keys)
 	p.LostKeys = max(0, int(body.Keys)-p.Keys)
 	p.Missing = p.Keys - p.Held
 	return httpserver.Pending(p, retryAfter(p))

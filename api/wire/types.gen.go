@@ -1858,7 +1858,7 @@ type Allocation struct {
 	// State `resting` means that the keys are quarantined.
 	State AllocationState `json:"state"`
 
-	// UnboughtKeys Only in the answer to a request for keys: the keys that were subtracted from it, because their deposits wait for the Izar fork.
+	// UnboughtKeys Only in the answer to a request for keys: the keys that were subtracted from it, because the cluster does not buy them. Deposits wait for the Izar fork, or another pod has taken the key of a pod with lost keys.
 	UnboughtKeys int `json:"unboughtKeys,omitempty,omitzero"`
 }
 
@@ -4684,8 +4684,7 @@ type Reason struct {
 	// are still held or quarantined), `pool-empty` (the cluster pays for no more keys of the pool), `recently-signed` (the remote signer used the
 	// keys in this epoch or the one before; no wait with `slashingProtection`),
 	// `paused` (a pause withholds the keystores, or covers the only free keys),
-	// `quarantine` (keys will be free by time alone or await `confirm-stopped`, so none are paid for),
-	// `keys-lost` (`keysteward` 0.11.0 or older asks for more keystores than the pod has left),
+	// `quarantine` (keys will be free by time alone, are kept for a pod that may return, or await `confirm-stopped`, so none are paid for),
 	// `seed-missing`, `sealed`, or a code of `GET /v1/deposits`.
 	Code   string    `json:"code"`
 	Detail string    `json:"detail"`

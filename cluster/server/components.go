@@ -288,6 +288,7 @@ func (o *options) addAPI(
 	cfg.Operation.DepositEvents = depositEvents
 	cfg.Validators.Stakes = c.deposits.StakePlanner()
 	cfg.Validators.Izar = c.deposits.Izar()
+	cfg.Validators.Unfunded = !c.deposits.Pays()
 	cfg.Validators.DefaultPool = o.deposits.defaultPool()
 	if len(o.deposits.rpc) > 0 {
 		cfg.Validators.MissingDeposits = c.deposits.Index().Missing

@@ -80,7 +80,7 @@ type Config struct {
 	// must not block.
 	CheckForks func() watcher.ForkCheck
 	// Izar makes new deposits and top-ups wait while it applies. It may be nil.
-	Izar *izar.Hold
+	Izar izar.Hold
 	// AmountGwei is the stake per key in gwei; validator.CheckAmount must accept it.
 	AmountGwei uint64
 	// InFlight is the maximum number of deposits that are signed and not yet included, 1 to

@@ -208,7 +208,7 @@ func (c *Controller) iterate(ctx context.Context, s Session) error {
 	if w := it.disabledReason(it.view); w != nil {
 		it.addReason(w)
 	}
-	steps := []func(context.Context) error{it.expireChanges, it.generate, it.withdrawHeldRequests}
+	steps := []func(context.Context) error{it.expireChanges, it.generate}
 	if c.cfg.Configured() {
 		steps = append(steps, it.steps()...)
 	} else if !c.cfg.Off {

@@ -2,29 +2,23 @@ package deposits
 
 import (
 	"testing"
-	"time"
 
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/chaintest"
-	"github.com/keysteward/keysteward/node/ethereum/izar"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// scheduleIzar makes the scene's later controllers wait. It returns the hold's clock.
-func (s *scene) scheduleIzar() (now *time.Time) {
-	now = new(time.Unix(0, 0))
-	s.cfg.Izar = izar.NewHold(func() bool { return true }, func() time.Time { return *now })
-	return now
-}
+// scheduleIzar makes the scene's later controllers wait.
+func (s *scene) scheduleIzar() { s.cfg.Izar = func() bool { return true } }
 
 func TestIzarIsReportedOnlyWhileAPodNeedsADeposit(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.SpareKeys = 2 })
 	s.RaiseFeatureLevel()
-	now := s.scheduleIzar()
+	s.scheduleIzar()
 	d := s.controller()
 	leader := s.Begin()
 	s.runUntilStable(d, leader)
@@ -38,9 +32,9 @@ func TestIzarIsReportedOnlyWhileAPodNeedsADeposit(t *testing.T) {
 	view := s.Machine.View()
 	require.Nil(t, view.StopOf(view.Account(chaintest.SimulatedChainID, s.address().Bytes())))
 
-	*now = now.Add(2 * time.Minute)
+	s.Propose(fsmpb.NewCommand(&fsmpb.Release{Namespace: "default", Pod: "a"}))
 	s.runUntilStable(d, leader)
-	require.Empty(t, s.Status(), "the pod has stopped asking")
+	require.Empty(t, s.Status(), "the request is withdrawn")
 
 	s.cfg.Izar = nil
 	s.Ask("a", 1)
@@ -60,7 +54,7 @@ func TestSharedPoolWaitsForIzar(t *testing.T) {
 	require.Zero(t, s.Count())
 }
 
-func TestSignedDepositCompletesBeforeIzarAndItsKeyIsNotHoarded(t *testing.T) {
+func TestSignedDepositCompletesBeforeIzar(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) {
 		cfg.InFlight = 1
@@ -81,7 +75,9 @@ func TestSignedDepositCompletesBeforeIzarAndItsKeyIsNotHoarded(t *testing.T) {
 	}
 	require.Equal(t, string(waiting.SendRefused), s.Status(), "the wait must hide no fault")
 	for signed := range s.Machine.View().Deposits(nil) {
-		require.Greater(t, len(signed.GetAttempts()), 1, "replacements")
+		if signed.GetState() != fsmpb.DepositState_DEPOSIT_STATE_PLANNED {
+			require.Greater(t, len(signed.GetAttempts()), 1, "replacements")
+		}
 	}
 	s.Front.Refusing(nil)
 	for range 3 {
@@ -89,9 +85,6 @@ func TestSignedDepositCompletesBeforeIzarAndItsKeyIsNotHoarded(t *testing.T) {
 	}
 	s.requirePaid(1)
 	require.Equal(t, string(waiting.BeforeIzar), s.Status())
-
-	s.Ask("small", 1)
-	require.Len(t, s.Machine.View().Allocation("default", "small").GetKeys(), 1)
 }
 
 func TestPlannedTopUpBlocksNoExitBeforeIzar(t *testing.T) {

@@ -37,7 +37,10 @@ func (f *allocateFlags) progress(m *kit.Meter) func(client.Progress) {
 // still being generated, because the next answer may be the final one, which does not mention
 // deposits.
 func (f *allocateFlags) noteDeposits(p *wire.PendingAllocation) {
-	if p.Depositing > 0 || p.Reason.Code == "generating" {
+	switch {
+	case p.Reason.Code == "before-izar":
+		f.missingKeys = 0 // The deposits are only planned.
+	case p.Depositing > 0, p.Reason.Code == "generating":
 		f.missingKeys = max(f.missingKeys, p.Depositing+p.Missing)
 	}
 }
@@ -55,8 +58,8 @@ func reportLostKeys(cmd *cobra.Command, a wire.Allocation) {
 		kit.Warn(cmd, pods.LostKeysText(lost))
 	}
 	if a.UnboughtKeys > 0 {
-		kit.Warn(cmd, format.Plural(a.UnboughtKeys, "key")+" subtracted from --keys, because the servers buy none "+
-			"before the Izar fork; restart the pod when more keys are free, or the servers have --deposits-before-izar")
+		kit.Warn(cmd, format.Plural(a.UnboughtKeys, "key")+" subtracted from --keys, because the servers buy none now; "+
+			"restart the pod when more keys are free, or when they pay (before Izar: --deposits-before-izar)")
 	}
 }
 

@@ -23,3 +23,12 @@ func TestUnboughtKeysAreNotCalledLost(t *testing.T) {
 		report(wire.Allocation{LostKeys: 3, UnboughtKeys: 2}))
 	require.NotContains(t, report(wire.Allocation{LostKeys: 2, UnboughtKeys: 2}), "lost")
 }
+
+func TestWaitForIzarIsNotReportedAsAPayment(t *testing.T) {
+	t.Parallel()
+	var f allocateFlags
+	f.noteDeposits(&wire.PendingAllocation{Missing: 2, Reason: wire.Reason{Code: "generating"}})
+	require.Equal(t, 2, f.missingKeys)
+	f.noteDeposits(&wire.PendingAllocation{Depositing: 2, Reason: wire.Reason{Code: "before-izar"}})
+	require.Zero(t, f.missingKeys)
+}

@@ -1,0 +1,110 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// This file decides for how many keys a pod's request counts, and lets the API ask for that
+// decision without a log entry.
+
+// predecessorWaitMS is how long a pod without own keys waits before it starts with too few. Its
+// predecessor with another name may be about to release more.
+const predecessorWaitMS = 5 * 60 * 1000
+
+// keysToSubtract returns by how many keys a request is lowered: for the pod's losses (key_lost.go),
+// and then for keys that the cluster does not buy.
+func (v *View) keysToSubtract(c keyRequest) (lost, unbought uint32) {
+	if !lossesOnlyForbidPurchases.holdsIn(v.Meta()) {
+		return v.legacyLostKeys(c), 0
+	}
+	wanted := c.GetKeys()
+	l := v.LostKeysOf(c.GetPod(), c.pool)
+	if l != nil {
+		wanted = v.subtractLosses(l, wanted, l.GetCount())
+	}
+	// Such a pod lacks keys only because another pod has taken them, and nothing can replace them.
+	ordersNothing := l.GetCount() > 0 && wanted <= l.GetLeft() && v.cannotPay(c)
+	if c.GetAcceptsFewer() || ordersNothing {
+		unbought = v.keysToGoWithout(c, wanted)
+	}
+	return c.GetKeys() - wanted, unbought
+}
+
+// keysToGoWithout returns how many of the wanted keys a pod starts without, so that no validator
+// stays idle for one that cannot be bought. It is 0 if the pod should wait instead.
+//
+//   - The pod counts on its own keys, on unused keys, and on former keys that are not recent.
+//   - A pod with own keys never waits for more.
+//   - Any other pod waits for [predecessorWaitMS], and while any key is due or recent.
+func (v *View) keysToGoWithout(c keyRequest, wanted uint32) uint32 {
+	p := c.GetPod()
+	r := v.Request(p.GetNamespace(), p.GetName())
+	if r.GetPool() != c.pool {
+		r = nil
+	}
+	own := int(v.keysHeldInPool(p, c.pool))
+	own += len(v.ownFormerKeys(&fsmpb.Request{Pod: p, Pool: c.pool, Remote: c.remote}, int(wanted)))
+	free := unusedKeys(v.txn, c.pool)
+	for _, pubkey := range r.GetReserved() {
+		switch k := v.Key(pubkey); {
+		case k.GetFormerHolder() != "":
+			own++
+		case k.GetHolder() == nil && !isPlanned(v.Deposit(pubkey)):
+			free++
+		}
+	}
+	holders := v.otherFormerHolders(p, c.pool, false)
+	isRecent := func(h formerHolder) bool { return h.window != nil }
+	if own == 0 {
+		hasWaited := r != nil && r.GetSinceMs()+predecessorWaitMS <= v.Meta().GetClusterTimeMs()
+		if !hasWaited || hasDueKeys(v.txn, v.Meta(), c.pool) || slices.ContainsFunc(holders, isRecent) {
+			return 0
+		}
+	}
+	for _, h := range slices.DeleteFunc(holders, isRecent) {
+		free += h.keys + h.lost
+	}
+	if own+free == 0 {
+		return 0
+	}
+	return uint32(max(0, int(wanted)-own-free)) //nolint:gosec // at most wanted
+}
+
+// AllocationOutlook says how the present state answers a pod's request for keys.
+type AllocationOutlook struct {
+	// Keys is the number of keys for which the request counts. The pod can also get stand-ins for
+	// lost keys, or take over another pod's losses.
+	Keys int
+	// Held is the pod's allocation if it has that many keys and no pending request, or nil.
+	Held *fsmpb.Allocation
+	// IsPending is set if the state has this request already, so that the command changes nothing.
+	IsPending bool
+	// IsLower is set if the command lowers the pod's pending request.
+	IsLower bool
+}
+
+// ForeseeAllocation returns the outlook of an Allocate or AllocateToSigner command.
+func (v *View) ForeseeAllocation(cmd *fsmpb.Command) AllocationOutlook {
+	c := keyRequest{Allocate: cmd.GetAllocate()}
+	if remote := cmd.GetAllocateToSigner(); remote != nil {
+		c = keyRequest{Allocate: asAllocate(remote), remote: true}
+	}
+	c.pool = v.Pool(c.GetPool()).GetId()
+	lost, unbought := v.keysToSubtract(c)
+	keys := c.GetKeys() - lost - unbought
+	p := c.GetPod()
+	r := v.Request(p.GetNamespace(), p.GetName())
+	outlook := AllocationOutlook{Keys: int(keys), IsLower: r.GetKeys() > keys}
+	if filterByUID(p.GetUid(), r) != nil {
+		protectionFits := !r.GetBlocked() || r.GetSlashingProtection() == c.GetSlashingProtection()
+		outlook.IsPending = r.GetKeys() == keys && r.GetRemote() == c.remote && r.GetPool() == c.pool && protectionFits
+		return outlook
+	}
+	a := filterByUID(p.GetUid(), v.Allocation(p.GetNamespace(), p.GetName()))
+	if a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD && count32(a.GetKeys()) >= keys {
+		outlook.Held = a
+	}
+	return outlook
+}
