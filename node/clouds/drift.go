@@ -88,7 +88,8 @@ func (w *clusterWorker) checkDrift(ctx context.Context, c *clusterConnection) er
 	// Controller.Check creates test CSRs that belong to no cloud and have generation 0. Mark that
 	// generation as in use, so that these CSRs are not deleted at once.
 	d.live[generationID(ownerOf(view, nil).CloudID(), 0)] = true
-	return errors.Join(d.deleteUnused(ctx, view, found), d.deleteRequests(ctx, found), d.releaseNamespaces(ctx, found))
+	return errors.Join(d.deleteUnused(ctx, view, found), d.deleteRequests(ctx, found),
+		d.noteOwners(ctx, view, found), d.releaseNamespaces(ctx, found))
 }
 
 // driftCheck holds what one drift check expects to find in a cluster.
@@ -294,6 +295,24 @@ func (d *driftCheck) deleteRequests(ctx context.Context, found *inventory) error
 			continue
 		}
 		errs = append(errs, d.delete(ctx, objectID{requestsResource, "", r.Name}, r))
+	}
+	return mainError(errs)
+}
+
+// noteOwners does not wait for the removal of a cloud, because a cloud can be deleted while its
+// Kubernetes cluster is unreachable.
+func (d *driftCheck) noteOwners(ctx context.Context, view *fsm.View, found *inventory) error {
+	var errs []error
+	for _, n := range found.namespaces {
+		if !d.usedNamespaces[n.Name] || !lacksOwner(view, n) {
+			continue
+		}
+		unlock := d.worker.lockNamespace(n.Name)
+		_, err := d.worker.noteMissingOwner(ctx, d.c, d.worker.session.View(), n)
+		unlock()
+		if !apierrors.IsConflict(err) && !apierrors.IsNotFound(err) {
+			errs = append(errs, err)
+		}
 	}
 	return mainError(errs)
 }

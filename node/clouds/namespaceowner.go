@@ -118,6 +118,39 @@ func (c *clusterConnection) noteOwner(
 	return changed, err
 }
 
+// lacksOwner reports whether we created a namespace before 0.12.0, and have not noted for whom.
+func lacksOwner(view *fsm.View, n *core.Namespace) bool {
+	_, found := n.Annotations[annotationCreatedFor]
+	return !found && n.Annotations[annotationCreatedBy] == view.Meta().GetClusterId() && n.DeletionTimestamp == nil
+}
+
+// noteMissingOwner calls noteOwner for a namespace that lacks its owner, on behalf of the clouds
+// that use it or are leaving it. A cloud that never changes is not applied again, and its deletion
+// erases the only proof of ownership. A denial is no error, so that it holds up no removal.
+func (w *clusterWorker) noteMissingOwner(
+	ctx context.Context, c *clusterConnection, view *fsm.View, n *core.Namespace,
+) (*core.Namespace, error) {
+	if !lacksOwner(view, n) {
+		return n, nil
+	}
+	project := ""
+	w.rowsInCluster(view, func(row *fsmpb.Certificate, match clusterMatch) {
+		cloud := cloudOf(view, row)
+		namesIt := match == sameCluster && !row.GetRemoved() && cloud.GetNamespace() == n.Name
+		if namesIt && mayUse(view, cloud, clusterOf(row), n) {
+			project = row.GetProject() // The state machine lets one project at a time use a namespace.
+		}
+	})
+	if project == "" {
+		return n, nil
+	}
+	changed, err := c.noteOwner(ctx, view, n, project)
+	if isDenial(err) {
+		return n, nil
+	}
+	return changed, err
+}
+
 func isCreatedForAnother(view *fsm.View, project string, n *core.Namespace) bool {
 	for p := range view.Projects() {
 		if name := p.GetMetadata().GetName(); name != project && isCreatedFor(view, name, n) {

@@ -139,6 +139,13 @@ func testNamespaceOfAnotherProject(t *testing.T, s *scene) {
 // the namespace of the cloud c, and keeps the namespace.
 func (s *scene) useInOtherProject() {
 	s.t.Helper()
+	terminate := s.startOtherProject()
+	terminate()
+}
+
+// startOtherProject is the first half of useInOtherProject, and returns the second.
+func (s *scene) startOtherProject() (terminate func()) {
+	s.t.Helper()
 	const other = "other"
 	for _, o := range []*fsmpb.Object{
 		{Kind: &fsmpb.Object_Project{Project: &fsmpb.Project{Metadata: named(other)}}},
@@ -159,7 +166,63 @@ func (s *scene) useInOtherProject() {
 		s.eventually(func() bool { return s.View().Cloud(other, "c").GetState() == want }, "c", "%v", want)
 	}
 	act(fsmpb.ActOnCloud_ACTION_INSTANTIATE, fsmpb.CloudState_CLOUD_STATE_INSTANTIATED)
-	act(fsmpb.ActOnCloud_ACTION_TERMINATE, fsmpb.CloudState_CLOUD_STATE_TERMINATED)
+	return func() { act(fsmpb.ActOnCloud_ACTION_TERMINATE, fsmpb.CloudState_CLOUD_STATE_TERMINATED) }
+}
+
+// cloudInOldNamespace gives a limited caller's cloud c a namespace as 0.11.0 created it.
+func (s *scene) cloudInOldNamespace() {
+	s.t.Helper()
+	s.limitedCloud()
+	s.awaitUp("c")
+	s.setCreatedFor("null")
+}
+
+func testOldNamespaceIsNotedWhenLeft(t *testing.T, s *scene) {
+	t.Helper()
+	s.lead(noDriftChecks)
+	s.cloudInOldNamespace()
+	s.terminateKeeping("c")
+	s.deleteCloud()
+	s.limitedCloud()
+	s.awaitUp("c")
+	s.requireMay(s.user("c", 0), "c", s.namespace("c"))
+}
+
+func testOldNamespaceIsNotedWhileUsed(t *testing.T, s *scene) {
+	t.Helper()
+	s.lead(frequentDriftChecks)
+	s.cloudInOldNamespace()
+	s.eventually(func() bool { return s.requireNamespace().Annotations[annotationCreatedFor] == project }, "c",
+		"a drift check should note the owner")
+}
+
+// othersInOldNamespace lets another project use the kept namespace of the cloud c, as under 0.11.0.
+func (s *scene) othersInOldNamespace() (terminate func()) {
+	s.t.Helper()
+	s.cloudInOldNamespace()
+	s.terminateKeeping("c")
+	s.awaitTerminated("c")
+	terminate = s.startOtherProject()
+	s.setCreatedFor("null")
+	return terminate
+}
+
+func testOldNamespaceIsDisownedWhenLeft(t *testing.T, s *scene) {
+	t.Helper()
+	s.lead(noDriftChecks)
+	terminateOther := s.othersInOldNamespace()
+	terminateOther()
+	s.instantiate("c")
+	s.requireWithheld()
+}
+
+func testOldNamespaceIsLeftDespitePolicy(t *testing.T, s *scene) {
+	t.Helper()
+	s.lead(noDriftChecks)
+	terminateOther := s.othersInOldNamespace()
+	s.admitOnly("namespaces", "false")
+	terminateOther()
+	require.NotContains(t, s.requireNamespace().Annotations, annotationCreatedFor)
 }
 
 func testOldNamespaceIsDisowned(t *testing.T, s *scene) {

@@ -154,6 +154,9 @@ func (w *clusterWorker) releaseNamespace(
 	if kept == "" {
 		return "", w.deleteNamespace(ctx, c, found)
 	}
+	if found, err = w.noteMissingOwner(ctx, c, view, found); err != nil {
+		return "", err
+	}
 	err = w.leaveNamespace(ctx, c, view, found, why)
 	switch {
 	case isDenial(err):
