@@ -41,6 +41,15 @@ type cipherParams struct {
 	IV string `json:"iv"`
 }
 
+// suite is what differs between the encryption of EIP-2335 and that of ERC-8519.
+type suite struct {
+	cipher string
+	// covered returns what the checksum covers, besides the second half of the derived key.
+	covered func(iv, ciphertext []byte) []byte
+}
+
+var eip2335 = suite{cipherFunction, func(_, ciphertext []byte) []byte { return ciphertext }}
+
 // encryptionKey is a key that was derived from a password, with the parameters that derive it
 // again.
 type encryptionKey struct {
@@ -62,7 +71,7 @@ func newEncryptionKey(password Password, kdf kdfModule, random io.Reader, n int)
 	kdf.Params.Salt = salt
 	text := password.normalized()
 	defer clear(text)
-	derived, err := kdf.derive(text)
+	derived, err := kdf.deriveLength(text, kdf.Params.DKLen)
 	return encryptionKey{kdf: kdf, derived: derived}, drawn, err
 }
 
@@ -70,23 +79,30 @@ func (k encryptionKey) zero() { clear(k.derived) }
 
 // encrypt returns a keystore without a public key and a path.
 func (k encryptionKey) encrypt(plaintext []byte, drawn randomness) (Keystore, error) {
-	ciphertext, err := aesCTR(k.derived, drawn.iv[:], plaintext)
+	crypto, err := k.seal(eip2335, plaintext, drawn)
 	if err != nil {
 		return Keystore{}, err
 	}
-	crypto := Crypto{
+	return Keystore{Crypto: crypto, UUID: drawn.uuid.String(), Version: version}, nil
+}
+
+func (k encryptionKey) seal(s suite, plaintext []byte, drawn randomness) (Crypto, error) {
+	ciphertext, err := aesCTR(k.derived, drawn.iv[:], plaintext)
+	if err != nil {
+		return Crypto{}, err
+	}
+	return Crypto{
 		KDF: k.kdf,
 		Checksum: checksumModule{
 			Function: checksumFunction,
-			Message:  hex.EncodeToString(checksum(k.derived, ciphertext)),
+			Message:  hex.EncodeToString(checksum(k.derived, s.covered(drawn.iv[:], ciphertext))),
 		},
 		Cipher: cipherModule{
-			Function: cipherFunction,
+			Function: s.cipher,
 			Params:   cipherParams{IV: hex.EncodeToString(drawn.iv[:])},
 			Message:  hex.EncodeToString(ciphertext),
 		},
-	}
-	return Keystore{Crypto: crypto, UUID: drawn.uuid.String(), Version: version}, nil
+	}, nil
 }
 
 // encryptBytes encrypts a plaintext of any length, with a salt of its own.
@@ -102,9 +118,13 @@ func encryptBytes(plaintext []byte, password Password, kdf kdfModule, random io.
 // decryptBytes decrypts the ciphertext in c with the password. It validates the fields before the
 // expensive key derivation. The error is ErrPassword if the checksum does not match.
 func (c Crypto) decryptBytes(password Password, derive deriveFunc) ([]byte, error) {
-	if c.Checksum.Function != checksumFunction || c.Cipher.Function != cipherFunction {
+	return c.open(eip2335, password, derive)
+}
+
+func (c Crypto) open(s suite, password Password, derive deriveFunc) ([]byte, error) {
+	if c.Checksum.Function != checksumFunction || c.Cipher.Function != s.cipher {
 		return nil, fmt.Errorf("%w: unknown functions: expected %s and %s",
-			ErrKeystore, checksumFunction, cipherFunction)
+			ErrKeystore, checksumFunction, s.cipher)
 	}
 	want, err := hex.DecodeString(c.Checksum.Message)
 	if err != nil || len(want) != checksumLength {
@@ -127,7 +147,7 @@ func (c Crypto) decryptBytes(password Password, derive deriveFunc) ([]byte, erro
 			return nil, err
 		}
 		defer clear(key)
-		if subtle.ConstantTimeCompare(want, checksum(key, ciphertext)) == 1 {
+		if subtle.ConstantTimeCompare(want, checksum(key, s.covered(iv, ciphertext))) == 1 {
 			return aesCTR(key, iv, ciphertext)
 		}
 	}
@@ -137,20 +157,20 @@ func (c Crypto) decryptBytes(password Password, derive deriveFunc) ([]byte, erro
 	return nil, ErrPassword
 }
 
-// checksum returns the SHA-256 hash of the second half of the derived key, followed by the
-// ciphertext. A matching checksum shows that the password is correct.
-func checksum(key, ciphertext []byte) []byte {
+// checksum returns the SHA-256 hash of the second half of the derived key, followed by what
+// it covers. A matching checksum shows that the password is correct.
+func checksum(key, covered []byte) []byte {
 	hash := sha256.New()
-	hash.Write(key[16:32])
-	hash.Write(ciphertext)
+	hash.Write(key[len(key)/2:])
+	hash.Write(covered)
 	return hash.Sum(nil)
 }
 
-// aesCTR encrypts or decrypts with AES-128 in counter mode.
+// aesCTR encrypts or decrypts with AES in counter mode, under the first half of the derived key.
 func aesCTR(key, iv, in []byte) ([]byte, error) {
-	block, err := aes.NewCipher(key[:16])
+	block, err := aes.NewCipher(key[:len(key)/2])
 	if err != nil {
-		return nil, fmt.Errorf("set up %s: %w", cipherFunction, err)
+		return nil, fmt.Errorf("set up AES: %w", err)
 	}
 	out := make([]byte, len(in))
 	cipher.NewCTR(block, iv).XORKeyStream(out, in)

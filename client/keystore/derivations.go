@@ -34,7 +34,7 @@ type derivation struct {
 // key wait for the first.
 func (d *derivations) derive(kdf kdfModule, password []byte) ([]byte, error) {
 	// Check the parameters before they are cached, because invalid ones can be large.
-	if _, err := kdf.check(); err != nil {
+	if _, err := kdf.check(derivedLength); err != nil {
 		return nil, err
 	}
 	entry := d.entry(kdf, password)

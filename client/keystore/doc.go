@@ -1,5 +1,6 @@
 // Package keystore writes validator keys as EIP-2335 keystores (version 4) in the folder layout of
 // a validator client, and reads them. Find and OpenAll read the keystores of other programs.
+// [PostQuantum] is the keystore of a post-quantum key (ERC-8519, version 5).
 //
 // Write is made for init containers: it is safe to repeat, to kill at any point, and to run on a
 // disk that fills up. It guarantees:

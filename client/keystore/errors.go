@@ -16,6 +16,8 @@ var (
 	ErrKeystore = errors.New("invalid keystore")
 	// ErrPublicKeyMismatch is returned if a keystore's public key does not match its secret.
 	ErrPublicKeyMismatch = errors.New("the secret does not belong to the public key")
+	// ErrNetwork is wrapped by errors about a post-quantum key that this network must not use.
+	ErrNetwork = errors.New("the key is not for this network")
 	// ErrOccupied is wrapped by errors about a folder with other files, other keys or another
 	// layout. The folder did not change.
 	ErrOccupied = errors.New("folder is occupied")

@@ -105,15 +105,20 @@ type deriveFunc func(kdf kdfModule, password []byte) ([]byte, error)
 // derive derives the encryption key from a password. It checks the parameters first, because the
 // derivation is expensive.
 func (m kdfModule) derive(password []byte) ([]byte, error) {
-	salt, err := m.check()
+	return m.deriveLength(password, derivedLength)
+}
+
+// deriveLength is derive for a format whose keys have this length.
+func (m kdfModule) deriveLength(password []byte, length int) ([]byte, error) {
+	salt, err := m.check(length)
 	if err != nil {
 		return nil, err
 	}
 	var key []byte
 	if m.Function == PBKDF2 {
-		key, err = pbkdf2.Key(sha256.New, string(password), salt, m.Params.C, derivedLength)
+		key, err = pbkdf2.Key(sha256.New, string(password), salt, m.Params.C, length)
 	} else {
-		key, err = scrypt.Key(password, salt, m.Params.N, m.Params.R, m.Params.P, derivedLength)
+		key, err = scrypt.Key(password, salt, m.Params.N, m.Params.R, m.Params.P, length)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("derive a key with %s: %w", m.Function, err)
@@ -122,13 +127,13 @@ func (m kdfModule) derive(password []byte) ([]byte, error) {
 }
 
 // check returns the salt if the parameters are valid and not too expensive.
-func (m kdfModule) check() ([]byte, error) {
+func (m kdfModule) check(length int) ([]byte, error) {
 	salt, err := hex.DecodeString(m.Params.Salt)
 	if err != nil || len(salt) > maxSaltLength {
 		return nil, fmt.Errorf("%w: salt: expected at most %d bytes in hexadecimal", ErrKeystore, maxSaltLength)
 	}
-	if m.Params.DKLen != derivedLength {
-		return nil, fmt.Errorf("%w: derived key of %d bytes, expected %d", ErrKeystore, m.Params.DKLen, derivedLength)
+	if m.Params.DKLen != length {
+		return nil, fmt.Errorf("%w: derived key of %d bytes, expected %d", ErrKeystore, m.Params.DKLen, length)
 	}
 	switch m.Function {
 	case PBKDF2:

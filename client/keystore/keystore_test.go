@@ -225,7 +225,7 @@ func FuzzParse(f *testing.F) {
 			require.ErrorIs(t, err, ErrKeystore)
 			return
 		}
-		if _, err := keystore.Crypto.KDF.check(); err != nil {
+		if _, err := keystore.Crypto.KDF.check(derivedLength); err != nil {
 			require.ErrorIs(t, err, ErrKeystore)
 		}
 		again, err := json.Marshal(keystore)

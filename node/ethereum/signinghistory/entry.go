@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -14,13 +15,24 @@ import (
 
 // entry is what has been read of one element of the field data.
 type entry struct {
-	key                              Key
-	hasPubkey, hasRecords, hasStatus bool
+	key Key
+	// pubkey is nil until it is read. It is of the collector's type.
+	pubkey fmt.Stringer
+	used   Leaves
+
+	hasRecords, hasStatus, hasRanges bool
+}
+
+// collector is what differs between the versions of the format.
+type collector interface {
+	// field reads or skips a field that is not a list of blocks or attestations.
+	field(r *reader, e *entry, name string) error
+	add(e *entry) error
 }
 
 // isStatus reports whether the entry is from a response of the keymanager API. Its field data has
 // a status for each key instead of the key's history.
-func (e *entry) isStatus() bool { return e.hasStatus && !e.hasRecords }
+func (e *entry) isStatus() bool { return e.hasStatus && !e.hasRecords && !e.hasRanges }
 
 // list calls element with the number of each element of the next value. found is false for null.
 func (r *reader) list(field string, element func(n int) error) (found bool, _ error) {
@@ -44,15 +56,16 @@ func (r *reader) entries(hasKeys *bool) error {
 	_, err := r.list("data", func(n int) error {
 		var e entry
 		err := r.entry(&e)
+		if err == nil && !e.isStatus() {
+			*hasKeys = true
+			err = r.keys.add(&e)
+		}
 		_, ours := errors.AsType[displayableError](err)
 		switch {
-		case ours && e.hasPubkey:
-			return displayableErrorf("entry %d: key %s: %w", n, e.key.PublicKey, err)
+		case ours && e.pubkey != nil:
+			return displayableErrorf("entry %d: key %s: %w", n, e.pubkey, err)
 		case ours:
 			return displayableErrorf("entry %d: %w", n, err)
-		case err == nil && !e.isStatus():
-			*hasKeys = true
-			r.add(e.key)
 		}
 		return err
 	})
@@ -80,7 +93,7 @@ func (r *reader) entry(e *entry) error {
 	if _, err := r.decoder.Token(); err != nil {
 		return err
 	}
-	if !e.hasPubkey && !e.isStatus() {
+	if e.pubkey == nil && !e.isStatus() {
 		return displayableErrorf("it has no pubkey")
 	}
 	return nil
@@ -89,21 +102,13 @@ func (r *reader) entry(e *entry) error {
 func (r *reader) field(e *entry, name string) error {
 	var record func(k *Key, n int) error
 	switch name {
-	case "pubkey":
-		var pubkey *validator.PublicKey
-		return r.decode(&pubkey, func([]byte) error {
-			if e.hasPubkey = pubkey != nil; e.hasPubkey {
-				e.key.PublicKey = *pubkey
-			}
-			return nil
-		})
 	case "signed_blocks":
 		record = r.block
 	case "signed_attestations":
 		record = r.attestation
 	default:
 		e.hasStatus = e.hasStatus || name == "status"
-		return r.skip()
+		return r.keys.field(r, e, name)
 	}
 	found, err := r.list(name, func(n int) error { return record(&e.key, n) })
 	e.hasRecords = e.hasRecords || found
@@ -152,11 +157,31 @@ func hasValues(record []byte) bool {
 	return false
 }
 
-func (m *merged) add(k Key) {
-	if place, again := m.positions[k.PublicKey]; again {
-		m.keys[place].merge(k)
-		return
+// blsKeys collects the entries of EIP-3076.
+type blsKeys struct {
+	keys      []Key
+	positions map[validator.PublicKey]int
+}
+
+func (*blsKeys) field(r *reader, e *entry, name string) error {
+	if name != "pubkey" {
+		return r.skip()
 	}
-	m.positions[k.PublicKey] = len(m.keys)
-	m.keys = append(m.keys, k)
+	var pubkey *validator.PublicKey
+	return r.decode(&pubkey, func([]byte) error {
+		if e.pubkey = nil; pubkey != nil {
+			e.pubkey, e.key.PublicKey = *pubkey, *pubkey
+		}
+		return nil
+	})
+}
+
+func (m *blsKeys) add(e *entry) error {
+	if place, again := m.positions[e.key.PublicKey]; again {
+		m.keys[place].merge(e.key)
+		return nil
+	}
+	m.positions[e.key.PublicKey] = len(m.keys)
+	m.keys = append(m.keys, e.key)
+	return nil
 }

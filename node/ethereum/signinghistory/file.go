@@ -1,6 +1,9 @@
 // Package signinghistory reads and writes slashing protection files (EIP-3076, version 5). For each
 // key it keeps only the highest block and attestation, which is enough to prevent slashable
 // signatures.
+//
+// [LeafFile] is the format for post-quantum keys (EIP-8559, version 6), which adds their used
+// leaves.
 package signinghistory
 
 import (
@@ -11,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// version is the only interchange_format_version in use.
+// version is the interchange_format_version for BLS keys.
 const version = "5"
 
 // File is a slashing protection file.
@@ -63,7 +66,9 @@ func (f *File) MarshalJSON() ([]byte, error) {
 }
 
 // Encode returns the file as indented JSON with a final newline.
-func (f *File) Encode() ([]byte, error) {
+func (f *File) Encode() ([]byte, error) { return encode(f) }
+
+func encode(f json.Marshaler) ([]byte, error) {
 	data, err := f.MarshalJSON()
 	if err != nil {
 		return nil, fmt.Errorf("encode slashing protection: %w", err)

@@ -52,21 +52,27 @@ func Decode(raw []byte) (*File, error) { return Read(bytes.NewReader(raw)) }
 func Read(in io.Reader) (*File, error) { return read(in, maxValue) }
 
 func read(in io.Reader, limit int64) (*File, error) {
-	all := &merged{positions: make(map[validator.PublicKey]int)}
-	r := newReader(textfile.NewReader(in), limit, all)
+	keys := &blsKeys{positions: make(map[validator.PublicKey]int)}
+	all := &merged{standard: "EIP-3076", version: version, keys: keys}
+	if err := all.read(in, limit); err != nil {
+		return nil, err
+	}
+	for i := range keys.keys {
+		keys.keys[i].raiseTarget()
+	}
+	return &File{GenesisValidatorsRoot: [32]byte(all.root), Keys: keys.keys}, nil
+}
+
+func (m *merged) read(in io.Reader, limit int64) error {
+	r := newReader(textfile.NewReader(in), limit, m)
 	err := r.values(0)
 	switch {
 	case r.failure != nil:
-		return nil, r.failure
-	case errors.Is(err, textfile.ErrEmpty):
-		return nil, err
-	case err != nil:
-		return nil, fmt.Errorf("not a slashing protection file (EIP-3076): %w", err)
+		return r.failure
+	case err == nil || errors.Is(err, textfile.ErrEmpty):
+		return err
 	}
-	for i := range all.keys {
-		all.keys[i].raiseTarget()
-	}
-	return &File{GenesisValidatorsRoot: [32]byte(all.root), Keys: all.keys}, nil
+	return fmt.Errorf("not a slashing protection file (%s): %w", m.standard, err)
 }
 
 // withoutContent returns err in a form that quotes no secret from the input.
@@ -79,9 +85,10 @@ func withoutContent(err error) error {
 
 // merged is the combined content of all histories in a file.
 type merged struct {
-	root      root
-	keys      []Key
-	positions map[validator.PublicKey]int
+	standard string
+	version  text
+	root     root
+	keys     collector
 }
 
 type reader struct {
@@ -265,9 +272,9 @@ func (r *reader) metadata() error {
 		switch {
 		case m.Version == "" || len(m.Root) == 0:
 			return errNoMetadata
-		case m.Version != version:
+		case m.Version != r.version:
 			err := fmt.Errorf("interchange_format_version is %s: only %s is supported",
-				textfile.Quote(string(m.Version)), version)
+				textfile.Quote(string(m.Version)), r.version)
 			return displayableError{err, "interchange_format_version"}
 		case r.root != nil && !bytes.Equal(r.root, m.Root):
 			return displayableError{errors.New("the file has histories of two chains"), "genesis_validators_root"}
