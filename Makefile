@@ -65,8 +65,8 @@ test-more: setup ## the long tests (root, Linux): crashes, chaos, upgrades, Kube
 	@scripts/test/more $(STEPS)
 
 .PHONY: test-release
-test-release: ## what a release must pass beyond CI (root, Linux): all upgrades, chaos for DURATION (30m), crash, fuzz, e2e, test-clients, model, elections, chaos-broken
-	@$(MAKE) --no-print-directory -j1 test-more STEPS=upgrades chaos crash fuzz e2e test-clients model elections chaos-broken DURATION='$(or $(DURATION),30m)'
+test-release: ## what a release must pass beyond CI (root, Linux): all upgrades, chaos for DURATION (30m), crash, fuzz, e2e, test-clients, test-kernels, model, elections, chaos-broken
+	@$(MAKE) --no-print-directory -j1 test-more STEPS=upgrades chaos crash fuzz e2e test-clients test-kernels model elections chaos-broken DURATION='$(or $(DURATION),30m)'
 
 .PHONY: lint
 lint: export GOGC = 400
@@ -101,7 +101,7 @@ freeze: setup ## on a commit that is being released: record its interfaces, whic
 		go test -tags integration -vet=off -run 'TestReleased.*Stay' ./cluster/server ./cluster/test/upgrade/interfaces
 
 .PHONY: generate
-generate: setup ## update generated files: from VERSION, api/openapi.yaml, fsm/fsmpb/fsm.proto, cluster/deploy/chart
+generate: setup ## update generated files: from VERSION, api/openapi.yaml, fsm/fsmpb/fsm.proto, cluster/deploy/chart, the generator of the Keccak kernels
 	@scripts/source/generate
 	@scripts/source/manifests
 
@@ -183,6 +183,10 @@ e2e: setup ## test with a real validator client, then with the chart on a real K
 .PHONY: test-clients
 test-clients: setup ## test a generated TypeScript client, Go without cgo, and the Windows program under Wine (root, Linux); ARGS=-v
 	@go test -tags e2e -vet=off -count 1 -parallel 1 -timeout 60m $(ARGS) ./cluster/test/clients
+
+.PHONY: test-kernels
+test-kernels: setup ## run the vectors of the AVX-512 kernel for post-quantum keys in the emulator Bochs (root, Debian on amd64); ARGS=-v
+	@scripts/test/kernels $(ARGS)
 
 # ./cluster/test/devnet reads these.
 devnet devnet-test: export DEVNET_CLIENTS = $(CLIENTS)

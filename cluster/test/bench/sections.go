@@ -87,6 +87,11 @@ var sections = []section{
 	}, func(ctx context.Context, b *bench) error {
 		return b.withCluster(ctx, func(c *localCluster) ([]figure, error) { return c.measureImport(ctx, b.imported) })
 	}},
+	{
+		"post-quantum",
+		fixedText("post-quantum keys, signatures and VRF trees, beside the official library"),
+		measurePostQuantum,
+	},
 	{"commands", func(o options) string {
 		return "commands for lists of keys, lookups and deposit data, each beside a floor; keys: " + o.commandKeys
 	}, measureCommands},
