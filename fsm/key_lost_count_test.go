@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"runtime"
 	"slices"
 	"testing"
 
@@ -272,4 +273,30 @@ func TestLossesAtDefaultsLevel(t *testing.T) {
 	waysNotToPay["deposits off"](f)
 	require.Len(t, f.asks("a", 1).Allocation.GetKeys(), 1)
 	require.Zero(t, f.lost("b"), "no loss passes")
+}
+
+// An operator's list is retired key by key. Each step copies the pod's list of keys once.
+//
+//nolint:paralleltest // it measures the memory that the process allocates
+func TestRetiringOneKeyOfALargePodIsCheap(t *testing.T) {
+	const keys, retired, sliceHeader = 4000, 100, 24
+	allocated := func(held bool) int {
+		r := newReplica(t)
+		list := pubkeys(1<<20, keys)
+		for _, key := range list {
+			r.do(importOf(key))
+			r.do(&fsmpb.ConfirmStopped{Pubkey: key, Fence: r.View().Key(key).GetFence(), Proof: proof()})
+		}
+		if held {
+			require.Nil(t, r.do(&fsmpb.AllocateToSigner{Pod: testPod("a", "1"), Keys: keys, PoolOnly: true}).Refusal)
+		}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		for _, key := range list[:retired] {
+			require.Nil(t, r.do(&fsmpb.RetireKeys{Pubkeys: [][]byte{key}, Reason: RetiredExited}).Refusal)
+		}
+		runtime.ReadMemStats(&after)
+		return int(after.TotalAlloc-before.TotalAlloc) / retired
+	}
+	require.Less(t, allocated(true)-allocated(false), keys*sliceHeader*3/2)
 }
