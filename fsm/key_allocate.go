@@ -156,7 +156,7 @@ func (w keyTxn) requestKeys(c keyRequest, want uint32) {
 	requestText := plural(int(keys), "key") + w.textIfAudited(", UID %s", p.GetUid())
 	if old == nil {
 		// A request that can be granted at once is not stored.
-		if o := w.viewWithMeta().offerTo(r); o.lacks == 0 {
+		if o := w.viewWithMeta().offerTo(r, w.view().lazyFormerHolders(c.pool)); o.lacks == 0 {
 			w.recordPod(auditaction.AllocationRequest, r, requestText)
 			w.grantOffer(r, o)
 			w.assignKeys()
@@ -363,7 +363,7 @@ func (v *View) findKeys(p *fsmpb.Pod, pool uint32, n int) (lacks, free int, isEn
 	rest := &fsmpb.Request{Pod: p, Pool: pool, Want: uint32(lacks), Seq: math.MaxUint64} //nolint:gosec // above free
 	own += v.lossesOnOffer(v.LostKeysOf(p, pool))
 	covered := unusedKeys(v.txn, pool)+unclaimedCover(v.txn, meta, pool, lacks+own)-own >= lacks
-	return lacks, free, covered || v.offerTo(rest).lacks == 0
+	return lacks, free, covered || v.offerTo(rest, v.lazyFormerHolders(pool)).lacks == 0
 }
 
 // missingKeys returns how many more keys the pod needs to reach n. It subtracts the keys that are

@@ -54,7 +54,7 @@ func coveringKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32, limit int) int 
 	if !podsGetTheirKeysBack.holdsIn(meta) {
 		return n
 	}
-	n += countWithPrefix(txn, tableKeys, indexFormer, formerKeysOfPool(pool, false))
+	n += countFree(txn, pool, math.MaxInt) - unusedKeys(txn, pool)
 	v := &View{txn: txn}
 	for l := range rows(txn, tableLostKeys, indexID, poolKey(pool)...) {
 		n += v.lossesOnOffer(l)
@@ -259,8 +259,8 @@ func (v *View) DueFor(r *fsmpb.Request) (atMS uint64) {
 			due = append(due, batch{max(at, kept), n + v.lossesOnOffer(l)})
 		}
 	}
-	for _, h := range v.otherFormerHolders(r.GetPod(), r.GetPool(), false) {
-		due = append(due, batch{keptUntil(h.window, r), h.keys + h.lost})
+	for _, h := range v.formerHolders(r.GetPool()) {
+		due = append(due, batch{keptUntil(h.window, r), h.usable()})
 	}
 	slices.SortFunc(due, func(a, b batch) int { return cmp.Compare(a.atMS, b.atMS) })
 	for _, b := range due {

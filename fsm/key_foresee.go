@@ -35,9 +35,10 @@ func (v *View) keysToSubtract(c keyRequest) (lost, unbought uint32) {
 // keysToGoWithout returns how many of the wanted keys a pod starts without, so that no validator
 // stays idle for one that cannot be bought. It is 0 if the pod should wait instead.
 //
-//   - The pod counts on its own keys, on unused keys, and on former keys that are not recent.
-//   - A pod with own keys never waits for more.
-//   - Any other pod waits for [predecessorWaitMS], and while any key is due or recent.
+//   - A pod with own keys never waits for more. It adds unused keys, and former keys that are not
+//     recent.
+//   - Any other pod waits for [predecessorWaitMS], for quarantines that time alone will end, and
+//     for recent keys that are kept from it. It then takes all free keys.
 func (v *View) keysToGoWithout(c keyRequest, wanted uint32) uint32 {
 	p := c.GetPod()
 	r := v.Request(p.GetNamespace(), p.GetName())
@@ -55,21 +56,31 @@ func (v *View) keysToGoWithout(c keyRequest, wanted uint32) uint32 {
 			free++
 		}
 	}
-	holders := v.otherFormerHolders(p, c.pool, false)
-	isRecent := func(h formerHolder) bool { return h.window != nil }
-	if own == 0 {
-		hasWaited := r != nil && r.GetSinceMs()+predecessorWaitMS <= v.Meta().GetClusterTimeMs()
-		if !hasWaited || hasDueKeys(v.txn, v.Meta(), c.pool) || slices.ContainsFunc(holders, isRecent) {
-			return 0
-		}
+	holders := otherThan(p, v.formerHolders(c.pool))
+	if own > 0 {
+		holders = slices.DeleteFunc(holders, formerHolder.isRecent)
+	} else if v.awaitsPredecessor(r, holders) {
+		return 0
 	}
-	for _, h := range slices.DeleteFunc(holders, isRecent) {
-		free += h.keys + h.lost
+	for _, h := range holders {
+		free += h.usable()
 	}
 	if own+free == 0 {
 		return 0
 	}
 	return uint32(max(0, int(wanted)-own-free)) //nolint:gosec // at most wanted
+}
+
+// awaitsPredecessor reports whether time may still bring keys to a request, which is nil if it is
+// new.
+func (v *View) awaitsPredecessor(r *fsmpb.Request, holders []formerHolder) bool {
+	if r == nil || v.Meta().GetClusterTimeMs() < r.GetSinceMs()+predecessorWaitMS {
+		return true
+	}
+	pool := r.GetPool()
+	needOperator := pausedFreeKeys(v.txn, pool) + awaitedKeys(v.txn, v.Meta(), pool)
+	isKept := func(h formerHolder) bool { return keptUntil(h.window, r) > 0 }
+	return dueKeys(v.txn, v.Meta(), pool) > needOperator || slices.ContainsFunc(holders, isKept)
 }
 
 // AllocationOutlook says how the present state answers a pod's request for keys.

@@ -71,10 +71,14 @@ func TestNewPodWaitsBeforeItStartsWithFewer(t *testing.T) {
 		minutes int
 	}{
 		"for a predecessor": {func(*fleet) [][]byte { return nil }, 5},
-		"for recent keys": {func(f *fleet) [][]byte {
+		"not for its predecessor's window": {func(f *fleet) [][]byte {
 			defer f.stops("a")
 			return f.running("a", 1)
-		}, 15},
+		}, 5},
+		"not for an operator": {func(f *fleet) [][]byte {
+			f.unconfirmed(1)
+			return nil
+		}, 5},
 		"for a quarantine": {func(f *fleet) [][]byte {
 			keys := f.unconfirmed(1)
 			f.confirm(keys[0], 10*60_000)
@@ -95,6 +99,18 @@ func TestNewPodWaitsBeforeItStartsWithFewer(t *testing.T) {
 			f.gets("new", 4, keys...)
 		})
 	}
+	t.Run("for keys that are kept", func(t *testing.T) {
+		t.Parallel()
+		f := newFleet(t)
+		keys := append(f.running("a", 1), f.addUnused(1)...)
+		f.acceptFewer()
+		f.waits("new", 4)
+		f.stops("a")
+		f.pass(14)
+		require.True(t, f.outlook("new", 4).IsPending)
+		f.pass(1)
+		f.gets("new", 4, keys...)
+	})
 	t.Run("for any key", func(t *testing.T) {
 		t.Parallel()
 		f := newFleet(t)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"iter"
 	"slices"
+	"strings"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/internal/memdb"
@@ -17,26 +18,26 @@ import (
 //	former key     A free key that a pod had last. That pod's name is its former holder.
 //	unused key     A free key without a former holder.
 //	return window  The 15 minutes after a pod's release. Its former keys are recent meanwhile.
-//	stalled        A request is stalled while its pool awaits an import, or cannot pay now.
+//	sibling        A pod of the same Deployment, as far as the names show.
+//	stalled        A request is stalled if its pool awaits an import or may not pay, or if the
+//	               deposit status has any reason to wait. It stays so while return windows overlap.
 //
 // # Rules
 //
 //  1. A request reserves the former keys of its own pod, before any other key.
 //  2. It never reserves those of another pod. It gets them only if they complete it, and until then
 //     no deposit is planned in their place (see [coveringKeys]). So a request that waits keeps no
-//     key from a pod that returns.
+//     key from a pod that returns. key_offer.go chooses among the keys.
 //  3. A request that was stalled when a pod was released gets none of that pod's recent keys. It
 //     could have waited for days, and would take the keys of whichever pod restarts first. A later
-//     request does get them, because it may come from the same pod under a new name.
-//  4. A request takes all former keys of one pod before those of the next, so that the keys and the
-//     losses of a pod stay together (key_lost.go). Recent keys come last among them, and unused keys
-//     follow. A pod with keys of its own is no renamed one, so it takes unused before recent keys.
+//     request does get them, because it may come from the same pod under a new name. So does a
+//     sibling, because Kubernetes starts it before it stops the pod, whose name never returns.
 
 // returnWindowMS is the length of a return window in cluster time.
 const returnWindowMS = 15 * 60 * 1000
 
 const (
-	// indexFormer has the unreserved former keys by pool, whether they are paused, and pod.
+	// indexFormer has the unreserved former keys by pool and pod, paused ones last.
 	indexFormer = "former"
 	// indexUnused has the unused keys that are neither reserved nor paused, by pool, oldest first.
 	indexUnused = "unused"
@@ -48,15 +49,11 @@ func isFormerKey(k *fsmpb.Key) bool {
 
 func isUnusedKey(k *fsmpb.Key) bool { return k.GetFormerHolder() == "" && isUnreservedFree(k) }
 
-func formerKeysOfPool(pool uint32, paused bool) []byte {
-	if paused {
-		return append(poolKey(pool), 1)
-	}
-	return append(poolKey(pool), 0)
-}
-
 func formerKeysOfPod(p *fsmpb.Pod, pool uint32, paused bool) []byte {
-	return append(formerKeysOfPool(pool, paused), podKey(p.GetNamespace(), p.GetName())...)
+	if paused {
+		return append(podInPoolID(p, pool), 1)
+	}
+	return append(podInPoolID(p, pool), 0)
 }
 
 func formerKeyID(k *fsmpb.Key) []byte {
@@ -109,26 +106,30 @@ func appendUpTo(list []*fsmpb.Key, n int, keys iter.Seq[*fsmpb.Key]) []*fsmpb.Ke
 // formerHolder is a pod that has former keys in a pool.
 type formerHolder struct {
 	pod *fsmpb.Pod
-	// keys is the number of its former keys, and lost that of the losses that come with them.
-	keys, lost int
+	// keys is the number of its former keys that are not paused.
+	keys int
+	// lost is the number of losses that come with its keys. It is 0 unless the pod has stopped.
+	lost int
 	// window is nil unless the keys are recent.
 	window *fsmpb.ReturnWindow
 	oldest uint32
 }
 
-// otherFormerHolders returns the pods other than p that have former keys, in the order of rule 4.
-// Its cost grows with the number of pods, and not with that of their keys.
-func (v *View) otherFormerHolders(p *fsmpb.Pod, pool uint32, paused bool) (holders []formerHolder) {
-	prefix := formerKeysOfPool(pool, paused)
-	for k := firstWithPrefix(v.txn, tableKeys, indexFormer, prefix); k != nil; {
-		pod := podNamed(k.GetFormerHolder())
-		if k.GetFormerHolder() != p.FullName() {
-			holders = append(holders, formerHolder{
-				pod: pod, keys: v.countFormerKeys(pod, pool, paused), lost: v.lossesOnOffer(v.LostKeysOf(pod, pool)),
-				window: v.returnWindow(pod, pool), oldest: k.GetOrdinal(),
-			})
+func (h formerHolder) isRecent() bool { return h.window != nil }
+
+// formerHolders returns the pods that have former keys, those with recent keys last, and otherwise
+// by their oldest key. Its cost grows with the number of pods, and not with that of their keys.
+func (v *View) formerHolders(pool uint32) (holders []formerHolder) {
+	for k := firstWithPrefix(v.txn, tableKeys, indexFormer, poolKey(pool)); k != nil; {
+		p := podNamed(k.GetFormerHolder())
+		h := formerHolder{
+			pod: p, keys: v.countFormerKeys(p, pool, false), window: v.returnWindow(p, pool), oldest: k.GetOrdinal(),
 		}
-		k = firstAfter(v.txn, tableKeys, indexFormer, prefix, formerKeysOfPod(pod, pool, paused))
+		if v.Allocation(p.GetNamespace(), p.GetName()) == nil && v.Request(p.GetNamespace(), p.GetName()) == nil {
+			h.lost = int(v.LostKeysOf(p, pool).GetCount())
+		}
+		holders = append(holders, h)
+		k = firstAfter(v.txn, tableKeys, indexFormer, poolKey(pool), podInPoolID(p, pool))
 	}
 	slices.SortFunc(holders, func(a, b formerHolder) int {
 		return cmp.Or(cmp.Compare(a.window.GetUntilMs(), b.window.GetUntilMs()), cmp.Compare(a.oldest, b.oldest))
@@ -136,71 +137,22 @@ func (v *View) otherFormerHolders(p *fsmpb.Pod, pool uint32, paused bool) (holde
 	return holders
 }
 
-// offer is what a request can have at once, besides the free keys that it reserves.
-type offer struct {
-	keys []*fsmpb.Key
-	// losses are taken over from other pods, and lower the request.
-	losses []passedLoss
-	// lacks is the number of keys that are still missing. The offer completes its request if this is
-	// 0.
-	lacks int
+// otherThan returns a new list without the pod's name.
+func otherThan(p *fsmpb.Pod, holders []formerHolder) []formerHolder {
+	return slices.DeleteFunc(slices.Clone(holders), func(h formerHolder) bool {
+		return h.pod.GetName() == p.GetName() && h.pod.GetNamespace() == p.GetNamespace()
+	})
 }
 
-// take adds keys while some are missing, and returns how many.
-func (o *offer) take(keys iter.Seq[*fsmpb.Key]) int {
-	had := len(o.keys)
-	o.keys = appendUpTo(o.keys, had+o.lacks, keys)
-	o.lacks -= len(o.keys) - had
-	return len(o.keys) - had
+// usable is the number of its keys and losses that any other pod can have.
+func (h formerHolder) usable() int {
+	if h.keys == 0 {
+		return 0
+	}
+	return h.keys + h.lost
 }
 
 func unreservedPart(r *fsmpb.Request) int { return int(r.GetWant()) - len(r.GetReserved()) }
-
-// offerTo chooses free keys for a request, in the order of rule 4.
-func (v *View) offerTo(r *fsmpb.Request) offer {
-	if !podsGetTheirKeysBack.holdsIn(v.Meta()) {
-		return v.legacyOfferTo(r)
-	}
-	p, pool := r.GetPod(), r.GetPool()
-	o := offer{lacks: int(r.GetWant() - r.GetReady())}
-	hasOwnKeys := o.take(slices.Values(v.ownFormerKeys(r, o.lacks))) > 0 ||
-		v.Allocation(p.GetNamespace(), p.GetName()) != nil
-	if o.lacks == 0 {
-		return o // A restart does not visit the other pods.
-	}
-	spares := v.wantedSpares(pool)
-	unused := appendUpTo(nil, o.lacks+spares, rows(v.txn, tableKeys, indexUnused, poolKey(pool)...))
-	takeUnused := func() { unused = unused[o.take(slices.Values(unused)):] }
-	for _, h := range v.holdersOpenTo(r, false) {
-		if h.window != nil && hasOwnKeys {
-			takeUnused()
-		}
-		o.take(v.formerKeys(h.pod, pool, false))
-		o.losses = append(o.losses, passedLoss{h.pod, min(h.lost, o.lacks)})
-		o.lacks -= min(h.lost, o.lacks)
-	}
-	takeUnused()
-	// A loss only forbids a purchase. An unused key causes none, unless it is needed as a spare key.
-	for i := range o.losses {
-		n := min(o.losses[i].count, max(0, len(unused)-spares))
-		o.losses[i].count -= n
-		o.lacks += n
-		takeUnused()
-	}
-	if r.GetRemote() {
-		o.take(v.pausedUnusedKeys(pool))
-		for _, h := range v.holdersOpenTo(r, true) {
-			o.take(v.formerKeys(h.pod, pool, true))
-		}
-	}
-	return o
-}
-
-// holdersOpenTo returns the other pods whose former keys a request may have, by rule 3.
-func (v *View) holdersOpenTo(r *fsmpb.Request, paused bool) []formerHolder {
-	isKept := func(h formerHolder) bool { return keptUntil(h.window, r) > 0 }
-	return slices.DeleteFunc(v.otherFormerHolders(r.GetPod(), r.GetPool(), paused), isKept)
-}
 
 // FormerKeysFor returns how many of the keys that a request lacks it will get from other pods once
 // the rest is ready, and how many more are kept for pods that may return.
@@ -208,25 +160,15 @@ func (v *View) FormerKeysFor(r *fsmpb.Request) (open, kept int) {
 	if !isUnfilled(r) {
 		return 0, 0
 	}
-	for _, h := range v.otherFormerHolders(r.GetPod(), r.GetPool(), false) {
+	for _, h := range v.formerHolders(r.GetPool()) {
 		if keptUntil(h.window, r) > 0 {
 			kept += h.keys
 		} else {
-			open += h.keys + h.lost
+			open += h.usable()
 		}
 	}
 	open = min(open, unreservedPart(r))
 	return open, min(kept, unreservedPart(r)-open)
-}
-
-// grantOffer grants a request that is not stored, with an offer that completes it.
-func (w keyTxn) grantOffer(r *fsmpb.Request, o offer) {
-	w.grant(r, o.keys)
-	for _, l := range o.losses {
-		if l.count > 0 {
-			w.passLoss(l.from, r.GetPod(), r.GetPool(), uint32(l.count)) //nolint:gosec // part of a count
-		}
-	}
 }
 
 // serveFormerKeys applies rules 1 and 2 to the pool's requests.
@@ -237,8 +179,12 @@ func (w keyTxn) serveFormerKeys(pool uint32) {
 	for _, r := range w.view().requestsBesideFormerKeys(pool) {
 		w.reserveOwnKeys(r)
 	}
+	holders := w.view().lazyFormerHolders(pool)
 	for _, r := range w.view().requestsBesideFormerKeys(pool) {
-		w.completeWithOffer(r)
+		if o, exists := w.viewWithMeta().completingOffer(r, holders); exists {
+			w.completeWithOffer(r, o)
+			holders = w.view().lazyFormerHolders(pool)
+		}
 	}
 }
 
@@ -278,34 +224,6 @@ func (w keyTxn) reserveOwnKeys(r *fsmpb.Request) {
 	})
 }
 
-// completingOffer returns an offer that can replace all that a request waits for. A signed deposit
-// is not replaced, because its key would be left over.
-func (v *View) completingOffer(r *fsmpb.Request) (o offer, exists bool) {
-	isSigned := func(pubkey []byte) bool {
-		return v.Key(pubkey).GetState() == fsmpb.KeyState_KEY_STATE_DEPOSITING && !isPlanned(v.Deposit(pubkey))
-	}
-	o = v.offerTo(r)
-	return o, o.lacks == 0 && !slices.ContainsFunc(r.GetReserved(), isSigned)
-}
-
-func (w keyTxn) completeWithOffer(r *fsmpb.Request) {
-	o, exists := w.viewWithMeta().completingOffer(r)
-	if !exists {
-		return
-	}
-	mustDelete(w.txn, tableRequests, r)
-	r = copyRequest(r)
-	r.Reserved = slices.DeleteFunc(r.GetReserved(), func(pubkey []byte) bool {
-		k := w.key(pubkey)
-		if k.GetState() == fsmpb.KeyState_KEY_STATE_FREE {
-			return false
-		}
-		w.unreserve(copyKey(k))
-		return true
-	})
-	w.grantOffer(r, o)
-}
-
 func (v *View) returnWindow(p *fsmpb.Pod, pool uint32) *fsmpb.ReturnWindow {
 	return rowByID(v.txn, tableReturnWindows, podInPoolID(p, pool))
 }
@@ -313,10 +231,29 @@ func (v *View) returnWindow(p *fsmpb.Pod, pool uint32) *fsmpb.ReturnWindow {
 // keptUntil returns the cluster time until which a window keeps its keys from a request, or 0. The
 // window may be nil.
 func keptUntil(window *fsmpb.ReturnWindow, r *fsmpb.Request) uint64 {
-	if r.GetSeq() > window.GetLastStalled() {
+	if r.GetSeq() > window.GetLastStalled() || areSiblings(window.GetPod(), r.GetPod()) {
 		return 0
 	}
 	return window.GetUntilMs()
+}
+
+func areSiblings(a, b *fsmpb.Pod) bool {
+	deployment := deploymentOf(a.GetName())
+	return deployment != "" && deployment == deploymentOf(b.GetName()) && a.GetNamespace() == b.GetNamespace()
+}
+
+// deploymentOf returns the name of a pod's Deployment, or "" if the pod's name is not of that kind.
+// Kubernetes appends the hash of the template and five random characters, both without vowels.
+func deploymentOf(pod string) string {
+	for _, length := range [][2]int{{5, 5}, {6, 10}} {
+		at := strings.LastIndexByte(pod, '-')
+		part := pod[at+1:]
+		if len(part) < length[0] || len(part) > length[1] || strings.Trim(part, "bcdfghjklmnpqrstvwxz2456789") != "" {
+			return ""
+		}
+		pod = pod[:max(0, at)]
+	}
+	return pod
 }
 
 // beginReturnWindow runs before a pod's keys leave it. The window stores which requests are
@@ -389,8 +326,10 @@ func (c *invariantChecker) checkFormerKeys() {
 		}
 	}
 	for pool := range pools {
+		holders := c.view.lazyFormerHolders(pool)
 		for _, r := range c.view.requestsBesideFormerKeys(pool) {
-			if _, exists := c.view.completingOffer(r); exists || len(c.view.ownFormerKeys(r, 1)) > 0 {
+			_, exists := c.view.completingOffer(r, holders)
+			if exists || len(c.view.ownFormerKeys(r, 1)) > 0 {
 				c.failf("request %s waits beside free keys that it may have", r.GetPod().FullName())
 			}
 		}

@@ -33,7 +33,9 @@ import (
 //     would have no key gets stand-ins, and only other pods' former keys.
 //  4. A stand-in lowers the count. If another pod awaits that key, the loss passes to that pod.
 //  5. A pod that takes the former keys of a released pod takes over that pod's count, as far as it
-//     would otherwise need other keys. The pods of a Deployment get a new name at every start.
+//     asks for more (key_offer.go). The pods of a Deployment get a new name at every start.
+//  6. Where the cluster cannot pay, a pod with a count that asks for no more than count and left
+//     does not wait for a key that another pod has taken (key_foresee.go).
 //
 // So a count falls only by an operator's step, or if a key that is already paid takes its place.
 //
@@ -104,9 +106,10 @@ func (w keyTxn) useUpLostKeys(c keyRequest, subtracted uint32) {
 		l = proto.CloneOf(l)
 		l.Count = subtracted
 	}
-	w.putLostKeys(l)
 	if subtracted == 0 {
 		mustDelete(w.txn, tableLostKeys, l)
+	} else {
+		w.putLostKeys(l)
 	}
 }
 
@@ -137,11 +140,11 @@ func (w keyTxn) grantStandIns(c keyRequest) uint32 {
 		return 0
 	}
 	var keys []*fsmpb.Key
-	holders := v.otherFormerHolders(p, c.pool, false)
+	holders := v.formerHolders(c.pool)
 	switch {
 	case v.cannotPay(c):
 		keys = appendUpTo(nil, lost, rows(w.txn, tableKeys, indexUnused, poolKey(c.pool)...))
-		holders = slices.DeleteFunc(holders, func(h formerHolder) bool { return h.window != nil })
+		holders = slices.DeleteFunc(holders, formerHolder.isRecent)
 	case c.GetKeys() > 0:
 		return 0
 	}
@@ -183,7 +186,7 @@ func (v *View) lossesOnOffer(l *fsmpb.LostKeys) int {
 // passedLoss is a part of a pod's count that passes to another pod.
 type passedLoss struct {
 	from  *fsmpb.Pod
-	count int
+	count uint32
 }
 
 // passLoss moves n from one pod's count to another's, with as many lost keys, whose return then

@@ -14,7 +14,7 @@ import (
 //     a release.
 //  3. A lost key that returns to the pool lowers the count once it is free and not paused. Any
 //     earlier, and the pod would wait for it with all its other validators down. The key then is a
-//     former key of that pod.
+//     former key of that pod, and is lost again if another pod takes it while that pod runs.
 //  4. A pod that moves to another pool with its keys takes its count along, because its manifest
 //     will ask the new pool for as many keys as the old one.
 
@@ -135,6 +135,20 @@ func (w keyTxn) followReturn(old, k *fsmpb.Key, isBack bool) {
 		default:
 			k.LowersLosses = true
 		}
+	}
+}
+
+// countReturnedKeysAgain runs after a pod has been granted these keys, which are the rows from
+// before. A running pod awaits a former key only if that key has returned.
+func (w keyTxn) countReturnedKeysAgain(taker *fsmpb.Pod, keys []*fsmpb.Key) {
+	if !w.follows(lossesOnlyForbidPurchases) {
+		return
+	}
+	ofRunningPods := slices.DeleteFunc(slices.Clone(keys), func(k *fsmpb.Key) bool {
+		return k.GetFormerHolder() == taker.FullName() || w.allocation(podNamed(k.GetFormerHolder())) == nil
+	})
+	for _, l := range w.lossesWithoutHolder(ofRunningPods) {
+		w.addLosses(l.pod, l.pool, count32(l.pubkeys), l.pubkeys)
 	}
 }
 

@@ -65,6 +65,7 @@ func TestClearedCountsAreNotListed(t *testing.T) {
 		require.Equal(t, "b", l.GetPod().GetName())
 		break
 	}
+	require.Len(t, slices.Collect(f.View().LostKeys()), 2)
 	f.clearLost("never-lost")
 	require.Nil(t, f.lostKeys("never-lost"))
 	require.NotNil(t, f.do(&fsmpb.ClearLostKeys{Namespace: "ns", Pod: "b", Pool: "unknown"}).Refusal)
@@ -92,6 +93,22 @@ func TestKeyOfAStoppedPodIsLostOnce(t *testing.T) {
 		f.moveToY(key)
 		require.Zero(t, f.lost("a"))
 	})
+}
+
+func TestKeystoreThatARestoreHasMovedIsLostOnce(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t)
+	keys := f.addUnused(2)
+	f.asksForKeystores("a", 2)
+	backup := f.View()
+	f.stops("a")
+	f.pass(1)
+	f.moveToY(keys[0])
+	f.restoreAndConfirm(backup)
+	counted := f.lostKeys("a")
+	require.EqualValues(t, 1, counted.GetCount())
+	f.retire(RetiredExited, keys[0])
+	require.Same(t, counted, f.lostKeys("a"))
 }
 
 func TestCountDoesNotFallBelowZero(t *testing.T) {

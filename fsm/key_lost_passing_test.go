@@ -146,7 +146,7 @@ func TestRenamedPodsTakeOverTheLosses(t *testing.T) {
 		for _, name := range []string{"a", "b", "c"} {
 			f.stops(name + suffix)
 		}
-		for _, name := range []string{"a", "b", "c"} {
+		for _, name := range []string{"b", "c", "a"} {
 			f.gets(name+suffix+"2", 6, left[name]...)
 			f.gets(name+suffix+"2", 6, left[name]...)
 			require.Nil(t, f.View().LostKeysOf(f.pod(name+suffix), f.View().Pool("x").GetId()))
@@ -227,8 +227,18 @@ func TestLossesPassOnlyAsFarAsKeysWouldBeBought(t *testing.T) {
 		f := newFleet(t)
 		a := f.withLosses("a", 6, 5)
 		f.stops("a")
+		f.pass(15)
 		f.gets("moving", 6, append(a, f.addUnused(5)...)...)
-		require.Nil(t, f.View().LostKeysOf(f.pod("moving"), f.View().Pool("x").GetId()))
+		require.Nil(t, f.lostKeys("moving"))
+	})
+	t.Run("keys that were imported for another pod", func(t *testing.T) {
+		t.Parallel()
+		f := newFleet(t)
+		a := f.withLosses("a", 6, 5)
+		imported := f.addUnused(5)
+		f.stops("a")
+		f.gets("renamed", 6, a...)
+		f.gets("moving", 5, imported...)
 	})
 	t.Run("spare keys", func(t *testing.T) {
 		t.Parallel()
@@ -238,6 +248,7 @@ func TestLossesPassOnlyAsFarAsKeysWouldBeBought(t *testing.T) {
 		f.addUnused(2)
 		f.wantSpare(2)
 		f.stops("a")
+		f.pass(15)
 		f.gets("renamed", 6, a...)
 		f.orders(0)
 	})
@@ -247,6 +258,7 @@ func TestLossesPassOnlyAsFarAsKeysWouldBeBought(t *testing.T) {
 		f.wantSpare(2)
 		a := f.withLosses("a", 2, 1)
 		f.stops("a")
+		f.pass(15)
 		f.gets("moving", 2, append(a, f.addUnused(1)...)...)
 	})
 	t.Run("deposits off", func(t *testing.T) {
@@ -270,6 +282,16 @@ func TestNoLossPassesWithoutAKeyOfAReleasedPod(t *testing.T) {
 		f.withLosses("a", 2, 2)
 		f.waits("new", 2)
 		f.orders(2)
+	})
+	t.Run("it waits in another pool", func(t *testing.T) {
+		t.Parallel()
+		f := newFleet(t)
+		f.withLosses("a", 3, 2)
+		f.stops("a")
+		f.pool = "y"
+		f.waits("a", 1)
+		f.pool = "x"
+		f.waits("new", 3)
 	})
 	t.Run("it has gone on in another pool", func(t *testing.T) {
 		t.Parallel()

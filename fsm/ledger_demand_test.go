@@ -223,9 +223,13 @@ func (l *ledger) checkLost(t rapid.TB, before, after *stateCopy) {
 func (l *ledger) followPassedLosses(t rapid.TB, formerHolders map[string]string, before, after *stateCopy) {
 	t.Helper()
 	gaveKeys := map[string]bool{}
+	fromRunningPods := 0
 	for key, k := range after.keys {
 		if h := k.GetHolder(); h != nil && h.FullName() != before.keys[key].GetHolder().FullName() {
 			gaveKeys[cmp.Or(formerHolders[key], before.keys[key].GetHolder().FullName())] = true
+			if after.allocations[formerHolders[key]] != nil {
+				fromRunningPods++
+			}
 		}
 	}
 	names := slices.Concat(slices.Collect(maps.Keys(l.lost)), slices.Collect(maps.Keys(after.lost)),
@@ -252,7 +256,7 @@ func (l *ledger) followPassedLosses(t rapid.TB, formerHolders map[string]string,
 			l.lost[name] = lost
 		}
 	}
-	require.LessOrEqual(t, total, 0, "a loss was invented")
+	require.LessOrEqual(t, total, fromRunningPods, "a loss was invented")
 	require.GreaterOrEqual(t, total, -standIns, "a loss was forgotten")
 	clear(l.extraKeys)
 }
