@@ -1,7 +1,6 @@
 package leanxmss
 
 import (
-	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"testing"
@@ -53,8 +52,8 @@ func TestSecretsAreNeverPrinted(t *testing.T) {
 		assert.Equal(t, "[redacted]", fmt.Sprintf(verb, seed))
 		text := fmt.Sprintf(verb+verb+verb+verb, holder, signer, prover, built)
 		for _, secret := range secrets {
-			for _, form := range []string{fmt.Sprint(secret), hex.EncodeToString(secret), fmt.Sprintf("%#v", secret)} {
-				assert.NotContains(t, text, form[10:30], verb)
+			for _, form := range []string{"%d", "%x", "%#v"} {
+				assert.NotContains(t, text, fmt.Sprintf(form, secret)[10:30], verb)
 			}
 		}
 	}
