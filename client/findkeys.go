@@ -22,7 +22,7 @@ func (c *Client) FindKeys(ctx context.Context, selection wire.KeySelection) iter
 		}
 		page, err := doAs[wire.FoundKeys](ctx, c, q)
 		if err != nil {
-			return nil, "", fmt.Errorf("look up keys: %w", explainMissingRoute(err))
+			return nil, "", fmt.Errorf("look up keys: %w", err)
 		}
 		return page.Keys, page.NextCursor, nil
 	})

@@ -11,8 +11,9 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// ErrOldServers is wrapped when the servers lack the route that a call needs. That request has
-// changed nothing.
+// ErrOldServers meant that the servers lack the route that a call needs.
+//
+// Deprecated: No call returns it, because all supported servers have these routes.
 var ErrOldServers = errors.New("the servers lack a route that this program needs: upgrade all members first")
 
 // ConfirmKeysStopped does what [Client.ConfirmStoppedWith] does, for any number of keys. See
@@ -148,7 +149,7 @@ func (b keyBatch[T]) send(
 		}
 	}
 	if err != nil {
-		return nil, explainMissingRoute(err)
+		return nil, err
 	}
 	answer, err := decode[wire.KeyResults](r)
 	if err != nil {
@@ -170,13 +171,4 @@ func (b keyBatch[T]) send(
 // canonicalPubkey returns a valid public key as the servers write it.
 func canonicalPubkey(text string) string {
 	return "0x" + strings.TrimPrefix(strings.ToLower(text), "0x")
-}
-
-// explainMissingRoute wraps [ErrOldServers] if err is the answer to an unknown route below
-// /v1/keys. Older servers take its last segment for a public key, which they allow only with GET.
-func explainMissingRoute(err error) error {
-	if IsType(err, "method-not-allowed") {
-		return fmt.Errorf("%w: %w", ErrOldServers, err)
-	}
-	return err
 }

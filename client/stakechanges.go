@@ -32,7 +32,7 @@ func (c *Client) PreviewCompounding(ctx context.Context, pubkeys []string) ([]wi
 		wait:   5 * beaconWait, // The server makes several lookups in a row.
 	})
 	if err != nil {
-		return nil, explainMissingRoute(err)
+		return nil, err
 	}
 	answers := func(r wire.CompoundingPreview, pubkey string) bool {
 		return r.Pubkey == canonicalPubkey(pubkey) && (r.Refusal != "" || r.Preview.Transaction.Data != "")

@@ -41,8 +41,7 @@ func (w keyTxn) unretireKey(c *fsmpb.UnretireKey) Result {
 
 // CanUnretire reports whether the key is retired, and an admin can undo that. The key may be nil.
 func (v *View) CanUnretire(k *fsmpb.Key) bool {
-	hasCommand := v.Meta().GetFeatureLevel() >= DefaultsLevel
-	return hasCommand && k.GetRetiredReason() != "" && v.refuseUnretiring(k) == nil
+	return k.GetRetiredReason() != "" && v.refuseUnretiring(k) == nil
 }
 
 func (v *View) refuseUnretiring(k *fsmpb.Key) *Refusal {

@@ -215,6 +215,5 @@ func TestUnretiringNeedsItsFeatureLevel(t *testing.T) {
 	r := newReplicaAt(t, NetworkChangeLevel)
 	key := r.importedKey()
 	r.retireByForce(key)
-	require.False(t, r.View().CanUnretire(r.View().Key(key)))
 	r.refused(FeatureRefused, r.unretirementOf(key))
 }

@@ -6,7 +6,7 @@ import "github.com/keysteward/keysteward/fsm/fsmpb"
 // retirement, and uses that for every other key.
 func (w *world) returnKey(k *fsmpb.Key) bool {
 	key := k.GetPubkey()
-	if !w.view().CanUnretire(k) || k.GetOrdinal()%2 == 0 {
+	if w.level < DefaultsLevel || !w.view().CanUnretire(k) || k.GetOrdinal()%2 == 0 {
 		return w.importKey(key)
 	}
 	if !w.accepts(&fsmpb.UnretireKey{Pubkey: key, Fence: k.GetFence(), ReadsChain: true}) {

@@ -219,7 +219,7 @@ type MemberReport struct {
 	// Comparing marks shows whether members have diverged. It may be nil.
 	Mark *fsmpb.Mark
 	// Reaches has the member's own ID and the IDs of those that answered its last poll, separated
-	// by commas. It is empty for versions before 0.11.0.
+	// by commas.
 	Reaches string
 }
 

@@ -115,9 +115,6 @@ func TestCompoundPlansWithOneRequestForEachThousandKeys(t *testing.T) {
 func TestCompoundSendsNothingWithoutAWholePlan(t *testing.T) {
 	t.Parallel()
 	for reason, answer := range map[string]func(http.ResponseWriter){
-		"upgrade all members first": func(w http.ResponseWriter) {
-			clienttest.Problem(w, http.StatusMethodNotAllowed, "method-not-allowed", "only GET")
-		},
 		"no execution client answers": func(w http.ResponseWriter) {
 			clienttest.Problem(w, http.StatusConflict, "wrong-state", "no execution client answers")
 		},

@@ -1,13 +1,9 @@
 package cli
 
 import (
-	"net/http"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/keysteward/keysteward/client/clienttest"
 )
 
 func TestUnretireReturnsAKeyWithoutItsKeystore(t *testing.T) {
@@ -29,17 +25,4 @@ func TestUnretireReturnsAKeyWithoutItsKeystore(t *testing.T) {
 	require.Equal(t, key+" is not retired\n", sh.prints(t, "keys unretire "+key))
 	require.Contains(t, sh.prints(t, "keys show "+key), "Retirement undone")
 	sh.prints(t, "keys export --yes --layout teku --out "+t.TempDir()+" "+key)
-}
-
-func TestUnretireAdvisesAnUpgradeOfOldServers(t *testing.T) {
-	t.Parallel()
-	cluster, key, _ := withExportedKey(t)
-	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
-		if !strings.HasSuffix(r.URL.Path, "/unretire") {
-			return false
-		}
-		clienttest.Problem(w, http.StatusMethodNotAllowed, "method-not-allowed", "method not allowed")
-		return true
-	}
-	require.Contains(t, at(cluster).run(t, "keys", "unretire", key).err, "upgrade all members")
 }

@@ -134,7 +134,7 @@ func poolMissedDutiesItem(pool, text string) Item {
 }
 
 // withMissing gives an item the start of its fault, and the first of the keys that miss. The text
-// names them only if other keys work. An older leader reports neither, so m can be nil.
+// names them only if other keys work. m can be nil.
 func withMissing(it Item, m *watcher.Missing, missing int, othersWork bool) Item {
 	it.IsStartUnknown = true
 	if m == nil {
