@@ -109,7 +109,7 @@ func (w clusterTxn) raiseFeatureLevel(b *fsmpb.RaiseFeatureLevel) Result {
 		w.restores().holdAfterUpgrade()
 	}
 	w.restores().markDisputeAgesUnknown(w.meta.GetRestore())
-	w.restores().storeChosenRecipients()
+	w.restores().storeEarlierChoice(w.view())
 	if keysComeBack {
 		w.keys().upgradeFormerKeys()
 	}

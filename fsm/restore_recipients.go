@@ -2,6 +2,8 @@ package fsm
 
 import (
 	"bytes"
+	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -41,48 +43,61 @@ func (w restoreTxn) keepFeeRecipients() {
 	}
 }
 
-// storeChosenRecipients stores the fee recipients in force as the operator's choice, unless a
-// restore is unconfirmed. A choice of the backup's address gets an audit record, by which a later
-// restore knows that it is newer than a backup with the rejected address (restore_ages.go).
+// storeChosenRecipients stores that the operator has chosen the backup's address wherever it is in
+// force and disputed. The choice gets an audit record, by which a later restore knows that it is
+// newer than a backup with the rejected address (restore_ages.go).
 func (w restoreTxn) storeChosenRecipients() {
-	if !w.follows(chosenRecipientsAreStored) || isRestoreOpen(w.meta) {
+	if !w.follows(chosenRecipientsAreStored) {
 		return
 	}
 	for _, p := range collectRows(w.view().Pools()) {
 		if FeeRecipientReverted(p) {
 			w.record(auditaction.PoolRevertFeeRecipient, p.GetName(), audit.Address(p.GetSettings().GetFeeRecipient())+
 				", instead of "+audit.Address(p.GetDisputed().GetDiscarded().GetFeeRecipient()))
+			p = proto.CloneOf(p)
+			p.Disputed.FeeRecipientChosen = true
+			mustInsert(w.txn, tablePools, p)
 		}
-		w.markRecipientChosen(p)
 	}
 }
 
-// markRecipientsOfBackup marks the choices that a backup of an earlier feature level has not
-// stored. It runs while the pools have only the backup's disputes.
-func (w restoreTxn) markRecipientsOfBackup(backup *View) {
-	if !w.follows(chosenRecipientsAreStored) || backup.RestoreOpen() {
+// revertedInRecord is what 0.12.0 wrote into the audit record of a confirmation that chose the
+// backup's fee recipients.
+const revertedInRecord = "; the backup's fee recipients apply"
+
+// storeEarlierChoice stores a choice that the state v made at an earlier feature level. It runs
+// while the pools have only the disputes of v. Releases before 0.12.0 confirmed without a choice,
+// so only the audit record proves one. Without that proof, the next restore asks again.
+func (w restoreTxn) storeEarlierChoice(v *View) {
+	if v.RestoreOpen() {
 		return
 	}
-	for _, p := range collectRows(w.view().Pools()) {
-		w.markRecipientChosen(p)
+	for _, a := range slices.Backward(auditLogOf(v.txn).records) {
+		if actionOf(a) == auditaction.RestoreConfirm && a.GetOutcome() == audit.OutcomeDone {
+			if strings.Contains(a.GetDetail(), revertedInRecord) {
+				w.storeChosenRecipients()
+			}
+			return
+		}
 	}
 }
 
-func (w restoreTxn) markRecipientChosen(p *fsmpb.Pool) {
-	if p.GetDisputed() != nil {
-		p = proto.CloneOf(p)
-		p.Disputed.FeeRecipientChosen = true
-		mustInsert(w.txn, tablePools, p)
+// withoutRejectedRecipient returns a pool of the backup or of the discarded state, with the chosen
+// fee recipient in place of the rejected one in its dispute. The dispute ends if that leaves
+// nothing to choose. The pool may be nil.
+func (w restoreTxn) withoutRejectedRecipient(p *fsmpb.Pool) *fsmpb.Pool {
+	if !w.follows(chosenRecipientsAreStored) || p.GetDisputed() == nil {
+		return p
 	}
-}
-
-// withChosenRecipient returns a version of a pool's settings with the pool's present fee recipient,
-// if an operator has chosen that.
-func withChosenRecipient(version *fsmpb.PoolSettings, p *fsmpb.Pool) *fsmpb.PoolSettings {
-	if !p.GetDisputed().GetFeeRecipientChosen() {
-		return version
+	p = proto.CloneOf(p)
+	d, s := p.GetDisputed(), p.GetSettings()
+	// These two differ only after keepFeeRecipients.
+	d.Backup.FeeRecipient = s.GetFeeRecipient()
+	if d.GetFeeRecipientChosen() {
+		d.Discarded.FeeRecipient = s.GetFeeRecipient()
 	}
-	version = proto.CloneOf(version)
-	version.FeeRecipient = p.GetSettings().GetFeeRecipient()
-	return version
+	if !d.GetDeleted() && proto.Equal(d.GetBackup(), s) && proto.Equal(d.GetDiscarded(), s) {
+		p.Disputed = nil
+	}
+	return p
 }

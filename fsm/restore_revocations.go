@@ -28,7 +28,7 @@ import (
 func (w restoreTxn) keepRevocations(c *fsmpb.FinishRestore, backup *View, old *entryTxn) {
 	order := w.compareAges(backup, old)
 	w.markDisputeAgesUnknown(backup.Meta().GetRestore())
-	w.markRecipientsOfBackup(backup)
+	w.storeEarlierChoice(backup)
 	w.narrowPools(backup, old, order)
 	later := old.restores().mayHaveSeen(backup)
 	w.narrowClouds(old, order, later)
@@ -49,10 +49,10 @@ func (v *View) KeepsRevocations() bool { return restoresKeepRevocations.holdsIn(
 // current configuration files to the new cluster.
 func (w restoreTxn) narrowPools(backup *View, old *entryTxn, order ageComparison) {
 	for _, p := range collectRows(w.view().Pools()) {
-		p = copyPool(p)
+		p = copyPool(w.withoutRejectedRecipient(p))
 		states := []*View{backup, old.view()}
 		discardedAge := order.of(topicPool + p.GetName())
-		switch was := poolByName(old.txn, p.GetName()); {
+		switch was := w.withoutRejectedRecipient(poolByName(old.txn, p.GetName())); {
 		case was == nil:
 			states = []*View{backup}
 		case poolByName(backup.txn, p.GetName()).GetDeleted() && discardedAge != ageLater:
@@ -95,9 +95,8 @@ func narrowPool(p, was *fsmpb.Pool, unordered bool) {
 	if was.GetDisputed().GetUnordered() {
 		chosen = mergeRivalVersions(original, chosen, was.GetDisputed().GetBackup())
 	}
-	chosen = withChosenRecipient(chosen, was)
 	if unordered && p.GetDisputed() != nil {
-		chosen = mergeRivalVersions(original, chosen, withChosenRecipient(p.GetDisputed().GetDiscarded(), p))
+		chosen = mergeRivalVersions(original, chosen, p.GetDisputed().GetDiscarded())
 		deleted = deleted || p.GetDisputed().GetDeleted()
 	}
 	p.Settings = narrowSettings(saved, chosen)
@@ -106,9 +105,6 @@ func narrowPool(p, was *fsmpb.Pool, unordered bool) {
 	}
 	narrowed := differIn(fsmpb.Side_SIDE_COMMON, saved.ProtoReflect(), p.GetSettings().ProtoReflect())
 	redirected := differIn(fsmpb.Side_SIDE_NEITHER, saved.ProtoReflect(), chosen.ProtoReflect())
-	if p.GetDisputed().GetFeeRecipientChosen() && proto.Equal(original, chosen) {
-		p.Disputed = nil // The backup's dispute was only about the rejected address.
-	}
 	if deleted || narrowed || redirected || p.GetDisputed() != nil {
 		p.Disputed = &fsmpb.DisputedPool{Backup: original, Discarded: chosen, Deleted: deleted, Unordered: unordered}
 	}

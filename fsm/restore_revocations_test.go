@@ -176,6 +176,14 @@ func (r *replica) restoreAndConfirm(backup *View) {
 // confirmChoosing supplies what a restore needs, and confirms it.
 func (r *replica) confirmChoosing(keepFeeRecipients bool) {
 	r.t.Helper()
+	r.confirmSaying(keepFeeRecipients, "")
+}
+
+// confirmSaying is confirmChoosing with the text that the leader gives the audit record.
+func (r *replica) confirmSaying(keepFeeRecipients bool, detail string) {
+	r.t.Helper()
+	word := proof()
+	word.Detail = detail
 	r.ok(&fsmpb.SettleAccount{
 		ChainId:   1,
 		Account:   testAccount(1).GetAddress(),
@@ -183,7 +191,7 @@ func (r *replica) confirmChoosing(keepFeeRecipients bool) {
 	})
 	r.ok(search(0, r.View().Meta().GetNextIndex()+100, true))
 	r.ok(&fsmpb.ConfirmRestore{
-		Number: r.View().Meta().GetRestore().GetNumber(), Proof: proof(), KeepFeeRecipients: keepFeeRecipients,
+		Number: r.View().Meta().GetRestore().GetNumber(), Proof: word, KeepFeeRecipients: keepFeeRecipients,
 	})
 }
 

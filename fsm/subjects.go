@@ -93,7 +93,7 @@ type cloudTxn struct{ *entryTxn }
 //
 //   - Keys: blockAdopted, endCarriedPause, explainNonce, quarantineWithoutPod and samePool.
 //   - The restore's record: mutableRestore, holdAfterUpgrade and settleRemovedKEK.
-//   - Disputes: refuseDisputedOwner, markDisputeAgesUnknown and storeChosenRecipients.
+//   - Disputes: refuseDisputedOwner, markDisputeAgesUnknown and storeEarlierChoice.
 //   - The end of an upload: dropStaged.
 type restoreTxn struct{ *entryTxn }
 

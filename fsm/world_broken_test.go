@@ -53,6 +53,7 @@ var brokenRules = map[string]brokenRule{
 	"the flag keeps recipients":    {"restore_confirm.go", "c.GetKeepFeeRecipients()", "false"},
 	"chosen recipients are stored": {"restore_confirm.go", "w.storeChosenRecipients()", ""},
 	"chosen recipients are dated":  {"restore_recipients.go", "if FeeRecipientReverted(p) {", "if false {"},
+	"kept recipients stay kept":    {"restore_recipients.go", "d.Backup.FeeRecipient = s.GetFeeRecipient()", ""},
 	"tokens stay revoked":          {"restore_revocations.go", "t.Revoked = true", ""},
 	"removed keys are listed":      {"restore_revocations.go", "!c.GetKeepRemovedKeks()", "false"},
 	"canceled deposits retire":     {"deposit_canceled.go", "if isLost(d) && pool", "if false && pool"},

@@ -310,6 +310,17 @@ func (w *world) revertFeeRecipient() {
 	w.manifests[customerPool].FeeRecipient = chosen
 }
 
+// checkOfferedRecipients checks that "restore accept" would give each pool the address that it pays
+// in the backup, and not one that the operator had rejected before the backup.
+func (w *world) checkOfferedRecipients() {
+	for p := range w.view().Pools() {
+		if d := p.GetDisputed(); d != nil && w.level >= ReturnLevel {
+			offered := recipientRight(d.GetBackup().GetFeeRecipient())
+			w.forbid(offered != recipientRight(p.GetSettings().GetFeeRecipient()), offered.harm(), "%s", offered)
+		}
+	}
+}
+
 // chooseUnorderedRecipients applies the pools for which "restore status" advises neither fee
 // recipient.
 func (w *world) chooseUnorderedRecipients() {

@@ -211,6 +211,7 @@ func (w *world) confirm() {
 	}
 	w.untold = false
 	w.confirmTokens()
+	w.checkOfferedRecipients()
 	w.chooseUnorderedRecipients()
 	w.keptRecipients = w.oneIn(2) && w.view().KeepsRevocations()
 	if !w.keptRecipients {

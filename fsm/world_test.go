@@ -166,6 +166,8 @@ var rareHistories = []string{
 	// A thief's fee recipient is rejected. The next backup is from before the theft, or has it.
 	"grant-all backup backup replace-recipient restore-last confirm restore-older confirm",
 	"grant-all backup replace-recipient backup restore-older confirm restore-last confirm",
+	// The next backup has the dispute.
+	"grant-all backup replace-recipient restore-last confirm backup restore-last confirm",
 }
 
 func playRareHistories(t *testing.T) {
