@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -127,7 +128,21 @@ func (s *alertCase) with(metric, pod, labels, values string) *alertCase {
 	return s
 }
 
+var zeros = regexp.MustCompile(`\b0x`)
+
+// withSeriesOfItem adds an item that is about no member, pool or pod. A node exports its subject
+// only while the count is above zero.
+func (s *alertCase) withSeriesOfItem(pod, labels, values string) *alertCase {
+	return s.with("keysteward_attention", pod, labels, values).
+		with("keysteward_attention_subject", pod, labels, zeros.ReplaceAllString(values, "stale _x"))
+}
+
 func (s *alertCase) withItem(pod, code, severity, values string) *alertCase {
+	return s.withSeriesOfItem(pod, fmt.Sprintf("code=%q,severity=%q", code, severity), values)
+}
+
+// withCount adds an item without its subject, which the caller adds.
+func (s *alertCase) withCount(pod, code, severity, values string) *alertCase {
 	return s.with("keysteward_attention", pod, fmt.Sprintf("code=%q,severity=%q", code, severity), values)
 }
 

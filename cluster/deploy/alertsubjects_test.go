@@ -36,7 +36,7 @@ func (s *alertCase) pages(at string, alerts ...string) *alertCase {
 
 // withWarning adds the only item of a code, as a node of this version exports it.
 func (s *alertCase) withWarning(pod, code, subject, values string) *alertCase {
-	return s.withItem(pod, code, "warning", values).withSubject(pod, code, subject, values)
+	return s.withCount(pod, code, "warning", values).withSubject(pod, code, subject, values)
 }
 
 func (s *alertCase) withSubject(pod, code, subject, values string) *alertCase {
@@ -44,16 +44,16 @@ func (s *alertCase) withSubject(pod, code, subject, values string) *alertCase {
 	return s.with("keysteward_attention_subject", pod, labels, values)
 }
 
-// withNodeOfThree adds what a node of 0.11.0 says about a cluster of three that a leads.
+// withNodeOfThree adds the counts of a node in a cluster of three that a leads.
 func (s *alertCase) withNodeOfThree(pod string, unreachable int) *alertCase {
 	leads := map[bool]string{true: throughout, false: "0x240"}[pod == "a"]
 	return s.with("keysteward_leader", pod, "", leads).
 		with("keysteward_members", pod, `vote="yes"`, "3x240").
 		with("keysteward_failure_tolerance", pod, "", fmt.Sprint(1-unreachable, "x240")).
-		withItem(pod, "member-unreachable", "warning", fmt.Sprint(unreachable, "x240"))
+		withCount(pod, "member-unreachable", "warning", fmt.Sprint(unreachable, "x240"))
 }
 
-// withNames adds what a node of this version also says. It reaches a and b.
+// withNames adds the names that a node exports. It reaches a and b.
 func (s *alertCase) withNames(pod, reachesC string) *alertCase {
 	return s.with("keysteward_member_info", pod, fmt.Sprintf("member=%q", pod), throughout).
 		with("keysteward_member_up", pod, `member="a"`, throughout).
@@ -69,7 +69,7 @@ func TestAlertsNameTheirSubjects(t *testing.T) {
 		first       = `pool="alder",pod_namespace="ns",pod_name="p0"`
 		second      = `pool="alder",pod_namespace="ns",pod_name="p1"`
 	)
-	renamed := newAlertCase("the pod's name keeps changing").withItem("a", "votes-wrong", "warning", throughout)
+	renamed := newAlertCase("the pod's name keeps changing").withCount("a", "votes-wrong", "warning", throughout)
 	for i := range 4 {
 		renamed.withSubject("a", "votes-wrong", fmt.Sprintf(`pool="alder",pod_name="p%d"`, i),
 			strings.Repeat("_ ", 4*i)+"1x3 stale")
@@ -80,19 +80,19 @@ func TestAlertsNameTheirSubjects(t *testing.T) {
 	requireAlertCases(t, []*alertCase{
 		inTurn.pages("15m").pages("21m", "ToleratesNoFailure"),
 		emptyAlertCase("a critical item can mute the dead follower").withNodeOfThree("a", 1).withNodeOfThree("b", 1).
+			withSubject("a", "member-unreachable", "", throughout).
 			withItem("a", "key-front-run", "critical", throughout).
 			pages("6m", unreachable, `NeedsAttention code="key-front-run"`, "ToleratesNoFailure"),
 		emptyAlertCase("so can one of another cluster").withNodeOfThree("a", 1).withNodeOfThree("b", 1).
-			with("keysteward_attention", "a", `cluster="west",code="key-front-run",severity="critical"`, throughout).
+			withSubject("a", "member-unreachable", "", throughout).
+			withSeriesOfItem("a", `cluster="west",code="key-front-run",severity="critical"`, throughout).
 			pages("6m", unreachable, `NeedsAttention cluster="west",code="key-front-run"`, "ToleratesNoFailure"),
 		emptyAlertCase("a follower is dead").withNodeOfThree("a", 1).withNodeOfThree("b", 1).
 			withNames("a", "0x240").withSubject("a", "member-unreachable", `member="c"`, throughout).
 			pages("4m30s").pages("5m", unreachable+`member="c"`).pages("25m", unreachable+`member="c"`),
-		emptyAlertCase("a follower of 0.11.0 is dead").withNodeOfThree("a", 1).withNodeOfThree("b", 1).
-			pages("12m", unreachable),
 		newAlertCase("no member is down, but none may fail").with("keysteward_failure_tolerance", "a", "", "0x240").
 			pages("6m", "ToleratesNoFailure"),
-		newAlertCase("a slow rolling restart").withItem("a", "member-unreachable", "warning", "1x15 0x20").
+		newAlertCase("a slow rolling restart").withCount("a", "member-unreachable", "warning", "1x15 0x20").
 			withSubject("a", "member-unreachable", `member="b"`, "1x7 stale").
 			withSubject("a", "member-unreachable", `member="c"`, "_x8 1x7 stale").pages("6m").pages("8m"),
 		newAlertCase("a second pod dies").withWarning("a", "duties-missed", first, throughout).
@@ -127,7 +127,7 @@ func TestBlindSpotsAlert(t *testing.T) {
 			withNames("b", throughout).withNames("c", throughout).pages("6m", `MemberNotScraped member="a"`),
 		emptyAlertCase("a scraped node has no name").withNodeOfThree("b", 0).withNodeOfThree("c", 0).
 			withNames("b", throughout).pages("6m", "MemberNotScraped"),
-		emptyAlertCase("all are scraped during an upgrade").withNodeOfThree("a", 0).withNodeOfThree("b", 0).
+		emptyAlertCase("all are scraped, and two have no name").withNodeOfThree("a", 0).withNodeOfThree("b", 0).
 			withNodeOfThree("c", 0).withNames("b", throughout).pages("6m"),
 		restarts("one node crashes", thrice, "1x60").pages("8m").pages("10m", `MemberRestarts pod="n0"`),
 		restarts("three rolling restarts", thrice, "1x6 2x5 3x5 4x40").pages("10m").pages("12m"),
@@ -146,7 +146,7 @@ func TestEachClusterIsJudgedAlone(t *testing.T) {
 	)
 	node := func(s *alertCase, target, lacksLeader string) *alertCase {
 		return s.with("keysteward_leader", "a", target, lacksLeader).
-			with("keysteward_attention", "a", target+noLeader, lacksLeader)
+			withSeriesOfItem("a", target+noLeader, lacksLeader)
 	}
 	// The node in the east has no leader, and dies after five minutes.
 	outage := func(other string) *alertCase {

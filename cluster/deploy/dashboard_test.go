@@ -128,9 +128,6 @@ func TestDashboardShowsWhatIsWrong(t *testing.T) {
 			node("1", "leader{} 1", "attention{"+paused+"} 1", "attention_subject{"+paused+`,pool="alder"} 1`).
 			shows(items, alertCaseSample{"{" + paused + `,pool="alder"}`, 1}).
 			shows(worst, alertCaseSample{"{}", 1}).alertCase,
-		named("members that name no subjects").
-			node("1", "leader{} 1", "attention{"+paused+"} 2", "attention{"+away+"} 0").
-			shows(items, alertCaseSample{"{" + paused + "}", 2}).alertCase,
 		named("a node that is cut off blames nobody").
 			node("1", "leader{} 1", "attention{"+away+"} 1", "attention_subject{"+away+`,member="n2"} 1`).
 			node("2", "leader{} 0", "attention{"+away+"} 1", "attention_subject{"+away+`,member="n1"} 1`,

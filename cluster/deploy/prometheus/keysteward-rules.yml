@@ -141,10 +141,8 @@ groups:
           summary: Another party may have the seed{{ with $labels.member }}, member {{ .
             }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{ with $labels.pod_name
             }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
-        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+        expr: max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
           pod_name) (keysteward_attention_subject{job!="",code=~"seed-used-elsewhere"})
-          or on (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
-          (keysteward_attention{job!="",code=~"seed-used-elsewhere"} > 0))
         keep_firing_for: 2m
       - alert: KeystewardChainStalled
         annotations:
@@ -190,12 +188,11 @@ groups:
           summary: A beacon node cannot be used{{ with $labels.member }}, member {{ . }}{{
             end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{ with $labels.pod_name
             }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
-        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
-          pod_name) (keysteward_attention_subject{job!="",code=~"beacon-node"}) or on (cluster,
-          namespace, job, code) max by (cluster, namespace, job, code, severity) (keysteward_attention{job!="",code=~"beacon-node"}
-          > 0)) and on (cluster, namespace, job, code, member, pool) (ALERTS{alertname="KeystewardBeaconNodeDown"}
-          or count_over_time(group by (cluster, namespace, job, code, member, pool) ((keysteward_attention_subject{job!="",code=~"beacon-node"}
-          or keysteward_attention{job!="",code=~"beacon-node"} > 0))[135s:15s]) >= 9)
+        expr: max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"beacon-node"}) and on (cluster,
+          namespace, job, code, member, pool) (ALERTS{alertname="KeystewardBeaconNodeDown"}
+          or count_over_time(group by (cluster, namespace, job, code, member, pool) (keysteward_attention_subject{job!="",code=~"beacon-node"})[135s:15s])
+          >= 9)
         keep_firing_for: 2m
       - alert: KeystewardValidatorSlashed
         annotations:
@@ -205,10 +202,8 @@ groups:
           summary: A validator was slashed{{ with $labels.member }}, member {{ . }}{{ end
             }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{ with $labels.pod_name }},
             pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
-        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
-          pod_name) (keysteward_attention_subject{job!="",code=~"validator-slashed"}) or
-          on (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
-          (keysteward_attention{job!="",code=~"validator-slashed"} > 0))
+        expr: max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"validator-slashed"})
         keep_firing_for: 2m
       - alert: KeystewardKeyRunsElsewhere
         annotations:
@@ -218,10 +213,8 @@ groups:
           summary: A validator key signs outside the cluster{{ with $labels.member }}, member
             {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{ with $labels.pod_name
             }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
-        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
-          pod_name) (keysteward_attention_subject{job!="",code=~"key-runs-elsewhere"}) or
-          on (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
-          (keysteward_attention{job!="",code=~"key-runs-elsewhere"} > 0))
+        expr: max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"key-runs-elsewhere"})
         keep_firing_for: 2m
       - alert: KeystewardDutiesMissed
         annotations:
@@ -231,13 +224,10 @@ groups:
           summary: Validators miss their attestations{{ with $labels.member }}, member {{
             . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{ with $labels.pod_name
             }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
-        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+        expr: max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
           pod_name) (keysteward_attention_subject{job!="",code=~"duties-missed|keys-idle"})
-          or on (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
-          (keysteward_attention{job!="",code=~"duties-missed|keys-idle"} > 0)) and on (cluster,
-          namespace, job, code, member, pool) (ALERTS{alertname="KeystewardDutiesMissed"}
-          or count_over_time(group by (cluster, namespace, job, code, member, pool) ((keysteward_attention_subject{job!="",code=~"duties-missed|keys-idle"}
-          or keysteward_attention{job!="",code=~"duties-missed|keys-idle"} > 0))[45s:15s])
+          and on (cluster, namespace, job, code, member, pool) (ALERTS{alertname="KeystewardDutiesMissed"}
+          or count_over_time(group by (cluster, namespace, job, code, member, pool) (keysteward_attention_subject{job!="",code=~"duties-missed|keys-idle"})[45s:15s])
           >= 3)
         keep_firing_for: 2m
       - alert: KeystewardKeysUnserved
@@ -248,14 +238,11 @@ groups:
           summary: Keys of a shared pool lack working validator clients{{ with $labels.member
             }}, member {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{
             with $labels.pod_name }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
-        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+        expr: max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
           pod_name) (keysteward_attention_subject{job!="",code=~"keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties"})
-          or on (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
-          (keysteward_attention{job!="",code=~"keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties"}
-          > 0)) and on (cluster, namespace, job, code, member, pool) (ALERTS{alertname="KeystewardKeysUnserved"}
-          or count_over_time(group by (cluster, namespace, job, code, member, pool) ((keysteward_attention_subject{job!="",code=~"keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties"}
-          or keysteward_attention{job!="",code=~"keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties"}
-          > 0))[45s:15s]) >= 3)
+          and on (cluster, namespace, job, code, member, pool) (ALERTS{alertname="KeystewardKeysUnserved"}
+          or count_over_time(group by (cluster, namespace, job, code, member, pool) (keysteward_attention_subject{job!="",code=~"keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties"})[45s:15s])
+          >= 3)
         keep_firing_for: 2m
       - alert: KeystewardProxyUnanswered
         annotations:
@@ -303,10 +290,8 @@ groups:
           summary: No key of a pool has attested for an epoch{{ with $labels.member }},
             member {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{ with
             $labels.pod_name }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
-        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
-          pod_name) (keysteward_attention_subject{job!="",code=~"pool-stopped"}) or on (cluster,
-          namespace, job, code) max by (cluster, namespace, job, code, severity) (keysteward_attention{job!="",code=~"pool-stopped"}
-          > 0))
+        expr: max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"pool-stopped"})
         keep_firing_for: 2m
       - alert: KeystewardProposalsFailing
         annotations:
@@ -316,11 +301,8 @@ groups:
           summary: 'Blocks or their fees are lost: {{ $labels.code }}{{ with $labels.member
             }}, member {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{
             with $labels.pod_name }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}'
-        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+        expr: max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
           pod_name) (keysteward_attention_subject{job!="",code=~"client-outdated|payload-lost|proposals-failing"})
-          or on (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
-          (keysteward_attention{job!="",code=~"client-outdated|payload-lost|proposals-failing"}
-          > 0))
         keep_firing_for: 2m
       - alert: KeystewardForkUnprepared
         annotations:
@@ -330,10 +312,8 @@ groups:
           summary: Validators are not ready for a fork{{ with $labels.member }}, member
             {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{ with $labels.pod_name
             }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
-        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
-          pod_name) (keysteward_attention_subject{job!="",code=~"fork-unprepared"}) or on
-          (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
-          (keysteward_attention{job!="",code=~"fork-unprepared"} > 0))
+        expr: max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"fork-unprepared"})
         keep_firing_for: 2m
       - alert: KeystewardForkUnsupported
         annotations:
@@ -344,10 +324,8 @@ groups:
             }}{{ with $labels.member }}, member {{ . }}{{ end }}{{ with $labels.pool }},
             pool {{ . }}{{ end }}{{ with $labels.pod_name }}, pod {{ $labels.pod_namespace
             }}/{{ . }}{{ end }}'
-        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+        expr: max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
           pod_name) (keysteward_attention_subject{job!="",code=~"fork-unknown|slot-length"})
-          or on (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
-          (keysteward_attention{job!="",code=~"fork-unknown|slot-length"} > 0))
         keep_firing_for: 2m
       - alert: KeystewardAttestationsUnconfirmed
         annotations:
@@ -358,11 +336,8 @@ groups:
           summary: The beacon nodes do not confirm attestations{{ with $labels.member }},
             member {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{ with
             $labels.pod_name }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
-        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+        expr: max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
           pod_name) (keysteward_attention_subject{job!="",code=~"attestation-refused|attestation-unconfirmed"})
-          or on (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
-          (keysteward_attention{job!="",code=~"attestation-refused|attestation-unconfirmed"}
-          > 0))
         keep_firing_for: 2m
       - alert: KeystewardSigningPaused
         annotations:
@@ -372,13 +347,11 @@ groups:
           summary: Signing is paused{{ with $labels.member }}, member {{ . }}{{ end }}{{
             with $labels.pool }}, pool {{ . }}{{ end }}{{ with $labels.pod_name }}, pod
             {{ $labels.pod_namespace }}/{{ . }}{{ end }}
-        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
-          pod_name) (keysteward_attention_subject{job!="",code=~"signing-paused"}) or on
-          (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
-          (keysteward_attention{job!="",code=~"signing-paused"} > 0)) and on (cluster, namespace,
-          job, code, member, pool) (ALERTS{alertname="KeystewardSigningPaused"} or count_over_time(group
-          by (cluster, namespace, job, code, member, pool) ((keysteward_attention_subject{job!="",code=~"signing-paused"}
-          or keysteward_attention{job!="",code=~"signing-paused"} > 0))[315s:15s]) >= 21)
+        expr: max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"signing-paused"}) and on
+          (cluster, namespace, job, code, member, pool) (ALERTS{alertname="KeystewardSigningPaused"}
+          or count_over_time(group by (cluster, namespace, job, code, member, pool) (keysteward_attention_subject{job!="",code=~"signing-paused"})[315s:15s])
+          >= 21)
         keep_firing_for: 2m
       - alert: KeystewardKeysRest
         annotations:
@@ -447,14 +420,11 @@ groups:
           summary: A certificate has not been renewed in time{{ with $labels.member }},
             member {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{ with
             $labels.pod_name }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
-        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+        expr: max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
           pod_name) (keysteward_attention_subject{job!="",code=~"caller-certificate|certificate-expiring"})
-          or on (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
-          (keysteward_attention{job!="",code=~"caller-certificate|certificate-expiring"}
-          > 0)) and on (cluster, namespace, job, code, member, pool) (ALERTS{alertname="KeystewardCertificateNotRenewed"}
-          or count_over_time(group by (cluster, namespace, job, code, member, pool) ((keysteward_attention_subject{job!="",code=~"caller-certificate|certificate-expiring"}
-          or keysteward_attention{job!="",code=~"caller-certificate|certificate-expiring"}
-          > 0))[615s:15s]) >= 41)
+          and on (cluster, namespace, job, code, member, pool) (ALERTS{alertname="KeystewardCertificateNotRenewed"}
+          or count_over_time(group by (cluster, namespace, job, code, member, pool) (keysteward_attention_subject{job!="",code=~"caller-certificate|certificate-expiring"})[615s:15s])
+          >= 41)
         keep_firing_for: 2m
       - alert: KeystewardTokenEnds
         annotations:
@@ -477,10 +447,8 @@ groups:
             with $labels.member }}, member {{ . }}{{ end }}{{ with $labels.pool }}, pool
             {{ . }}{{ end }}{{ with $labels.pod_name }}, pod {{ $labels.pod_namespace }}/{{
             . }}{{ end }}
-        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
-          pod_name) (keysteward_attention_subject{job!="",code=~"token-expired"}) or on
-          (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
-          (keysteward_attention{job!="",code=~"token-expired"} > 0))
+        expr: max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"token-expired"})
         keep_firing_for: 2m
       - alert: KeystewardGraveChange
         annotations:
@@ -535,10 +503,8 @@ groups:
           summary: Kubernetes does not review the tokens of pods{{ with $labels.member }},
             member {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{ with
             $labels.pod_name }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
-        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
-          pod_name) (keysteward_attention_subject{job!="",code=~"token-reviews-fail"}) or
-          on (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
-          (keysteward_attention{job!="",code=~"token-reviews-fail"} > 0))
+        expr: max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"token-reviews-fail"})
         keep_firing_for: 2m
       - alert: KeystewardSignInFails
         annotations:
@@ -548,13 +514,11 @@ groups:
           summary: People cannot sign in with the identity provider{{ with $labels.member
             }}, member {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{
             with $labels.pod_name }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
-        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
-          pod_name) (keysteward_attention_subject{job!="",code=~"sign-in-fails"}) or on
-          (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
-          (keysteward_attention{job!="",code=~"sign-in-fails"} > 0)) and on (cluster, namespace,
-          job, code, member, pool) (ALERTS{alertname="KeystewardSignInFails"} or count_over_time(group
-          by (cluster, namespace, job, code, member, pool) ((keysteward_attention_subject{job!="",code=~"sign-in-fails"}
-          or keysteward_attention{job!="",code=~"sign-in-fails"} > 0))[135s:15s]) >= 9)
+        expr: max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"sign-in-fails"}) and on
+          (cluster, namespace, job, code, member, pool) (ALERTS{alertname="KeystewardSignInFails"}
+          or count_over_time(group by (cluster, namespace, job, code, member, pool) (keysteward_attention_subject{job!="",code=~"sign-in-fails"})[135s:15s])
+          >= 9)
         keep_firing_for: 2m
       - alert: KeystewardBackupLate
         annotations:
@@ -602,14 +566,11 @@ groups:
           summary: A member has a slow disk{{ with $labels.member }}, member {{ . }}{{ end
             }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{ with $labels.pod_name }},
             pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
-        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
-          pod_name) (keysteward_attention_subject{job!="",code=~"member-slow-disk"}) or
-          on (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
-          (keysteward_attention{job!="",code=~"member-slow-disk"} > 0)) and on (cluster,
-          namespace, job, code, member, pool) (ALERTS{alertname="KeystewardDiskSlow"} or
-          count_over_time(group by (cluster, namespace, job, code, member, pool) ((keysteward_attention_subject{job!="",code=~"member-slow-disk"}
-          or keysteward_attention{job!="",code=~"member-slow-disk"} > 0))[315s:15s]) >=
-          21)
+        expr: max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"member-slow-disk"}) and
+          on (cluster, namespace, job, code, member, pool) (ALERTS{alertname="KeystewardDiskSlow"}
+          or count_over_time(group by (cluster, namespace, job, code, member, pool) (keysteward_attention_subject{job!="",code=~"member-slow-disk"})[315s:15s])
+          >= 21)
         keep_firing_for: 2m
       - alert: KeystewardMemberUndialable
         annotations:
@@ -619,14 +580,11 @@ groups:
           summary: A member runs, but others cannot connect to it{{ with $labels.member
             }}, member {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{
             with $labels.pod_name }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}
-        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
-          pod_name) (keysteward_attention_subject{job!="",code=~"member-undialable"}) or
-          on (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
-          (keysteward_attention{job!="",code=~"member-undialable"} > 0)) and on (cluster,
-          namespace, job, code, member, pool) (ALERTS{alertname="KeystewardMemberUndialable"}
-          or count_over_time(group by (cluster, namespace, job, code, member, pool) ((keysteward_attention_subject{job!="",code=~"member-undialable"}
-          or keysteward_attention{job!="",code=~"member-undialable"} > 0))[75s:15s]) >=
-          5)
+        expr: max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"member-undialable"}) and
+          on (cluster, namespace, job, code, member, pool) (ALERTS{alertname="KeystewardMemberUndialable"}
+          or count_over_time(group by (cluster, namespace, job, code, member, pool) (keysteward_attention_subject{job!="",code=~"member-undialable"})[75s:15s])
+          >= 5)
         keep_firing_for: 2m
       - alert: KeystewardProcessorStarved
         annotations:
@@ -717,10 +675,8 @@ groups:
             pod{{ with $labels.member }}, member {{ . }}{{ end }}{{ with $labels.pool }},
             pool {{ . }}{{ end }}{{ with $labels.pod_name }}, pod {{ $labels.pod_namespace
             }}/{{ . }}{{ end }}
-        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
-          pod_name) (keysteward_attention_subject{job!="",code=~"signature-refused"}) or
-          on (cluster, namespace, job, code) max by (cluster, namespace, job, code, severity)
-          (keysteward_attention{job!="",code=~"signature-refused"} > 0))
+        expr: max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+          pod_name) (keysteward_attention_subject{job!="",code=~"signature-refused"})
         keep_firing_for: 2m
       - alert: KeystewardSignaturesSlow
         annotations:
@@ -783,13 +739,10 @@ groups:
           summary: 'Keysteward needs attention: {{ $labels.code }}{{ with $labels.member
             }}, member {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{
             with $labels.pod_name }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}'
-        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+        expr: max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
           pod_name) (keysteward_attention_subject{job!="",severity="critical",code!~"block-missed|no-leader|member-kek|member-sealed|restore-unconfirmed|funds-low|deposits-waiting|seed-used-elsewhere|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties|pool-stopped|client-outdated|payload-lost|proposals-failing|fork-unprepared|fork-unknown|slot-length|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|caller-certificate|certificate-expiring|token-expiring|token-expired|token-reviews-fail|sign-in-fails|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
           unless on (cluster, namespace, job, instance) keysteward_attention{job!="",code="no-leader"}
-          > 0) or on (cluster, namespace, job, code) max by (cluster, namespace, job, code,
-          severity) (keysteward_attention{job!="",severity="critical",code!~"block-missed|no-leader|member-kek|member-sealed|restore-unconfirmed|funds-low|deposits-waiting|seed-used-elsewhere|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties|pool-stopped|client-outdated|payload-lost|proposals-failing|fork-unprepared|fork-unknown|slot-length|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|caller-certificate|certificate-expiring|token-expiring|token-expired|token-reviews-fail|sign-in-fails|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
-          > 0 unless on (cluster, namespace, job, instance) keysteward_attention{job!="",code="no-leader"}
-          > 0))
+          > 0)
         keep_firing_for: 2m
         labels:
           severity: critical
@@ -802,17 +755,13 @@ groups:
           summary: 'Keysteward needs attention: {{ $labels.code }}{{ with $labels.member
             }}, member {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{
             with $labels.pod_name }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}'
-        expr: (max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
+        expr: max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
           pod_name) (keysteward_attention_subject{job!="",severity="warning",code!~"block-missed|no-leader|member-kek|member-sealed|restore-unconfirmed|funds-low|deposits-waiting|seed-used-elsewhere|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties|pool-stopped|client-outdated|payload-lost|proposals-failing|fork-unprepared|fork-unknown|slot-length|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|caller-certificate|certificate-expiring|token-expiring|token-expired|token-reviews-fail|sign-in-fails|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
           unless on (cluster, namespace, job, instance) keysteward_attention{job!="",code="no-leader"}
-          > 0) or on (cluster, namespace, job, code) max by (cluster, namespace, job, code,
-          severity) (keysteward_attention{job!="",severity="warning",code!~"block-missed|no-leader|member-kek|member-sealed|restore-unconfirmed|funds-low|deposits-waiting|seed-used-elsewhere|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties|pool-stopped|client-outdated|payload-lost|proposals-failing|fork-unprepared|fork-unknown|slot-length|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|caller-certificate|certificate-expiring|token-expiring|token-expired|token-reviews-fail|sign-in-fails|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
-          > 0 unless on (cluster, namespace, job, instance) keysteward_attention{job!="",code="no-leader"}
-          > 0)) and on (cluster, namespace, job, code, member, pool) (ALERTS{alertname="KeystewardNeedsAttention"}
-          or count_over_time(group by (cluster, namespace, job, code, member, pool) ((keysteward_attention_subject{job!="",severity="warning"}
-          or keysteward_attention{job!="",severity="warning"} > 0) unless on (cluster, namespace,
-          job, instance) keysteward_attention{job!="",code="no-leader"} > 0)[315s:15s])
-          >= 21)
+          > 0) and on (cluster, namespace, job, code, member, pool) (ALERTS{alertname="KeystewardNeedsAttention"}
+          or count_over_time(group by (cluster, namespace, job, code, member, pool) (keysteward_attention_subject{job!="",severity="warning"}
+          unless on (cluster, namespace, job, instance) keysteward_attention{job!="",code="no-leader"}
+          > 0)[315s:15s]) >= 21)
         keep_firing_for: 2m
         labels:
           severity: warning

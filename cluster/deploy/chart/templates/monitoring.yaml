@@ -125,8 +125,7 @@ node: {{ $cluster }}, pod
 {{- end }}
 
 {{- /*
-The expression of a row without one: an alert for each subject of its items. Nodes of 0.11.0 only count their items, so that count
-stands in for a code whose subjects no node names.
+The expression of a row without one: an alert for each subject of its items.
 
 Prometheus would begin a `for` again whenever a pod's name changes. So the wait is part of the expression, and goes by the code, the
 member and the pool. An alert that already fires does not wait again after a short gap.
@@ -140,18 +139,15 @@ member and the pool. An alert that already fires does not wait again after a sho
 {{- $exceptCutOff = printf " unless on (%s) keysteward_attention{%s,code=\"no-leader\"} > 0" .scope.node $own }}
 {{- end }}
 {{- $subjects := printf "keysteward_attention_subject{%s,%s}" $own .codes }}
-{{- $counts := printf "keysteward_attention{%s,%s} > 0" $own .codes }}
-(max by ({{ $cluster }}, code, severity, member, pool, pod_namespace, pod_name) ({{ $subjects }}{{ $exceptCutOff }})
-or on ({{ $cluster }}, code) max by ({{ $cluster }}, code, severity) ({{ $counts }}{{ $exceptCutOff }}))
+max by ({{ $cluster }}, code, severity, member, pool, pod_namespace, pod_name) ({{ $subjects }}{{ $exceptCutOff }})
 {{- with .row.wait }}
 {{- $fault := printf "%s, code, member, pool" $cluster }}
 {{- $steps := div . 15 | add1 }}
 {{- with $.row.others }}
 {{- $subjects = printf "keysteward_attention_subject{%s,severity=%q}" $own . }}
-{{- $counts = printf "keysteward_attention{%s,severity=%q} > 0" $own . }}
 {{- end }}
 and on ({{ $fault }}) (ALERTS{alertname="{{ $.row.alert }}"}
-or count_over_time(group by ({{ $fault }}) (({{ $subjects }} or {{ $counts }}){{ $exceptCutOff }})[{{ mul $steps 15 }}s:15s]) >= {{ $steps }})
+or count_over_time(group by ({{ $fault }}) ({{ $subjects }}{{ $exceptCutOff }})[{{ mul $steps 15 }}s:15s]) >= {{ $steps }})
 {{- end }}
 {{- end }}
 
@@ -202,7 +198,8 @@ their severity. If a row has an expr, that reports their cause, and the codes fi
         No other alert about this cluster can fire. Its nodes are down or unreachable, or they refuse the scrape. Nodes that
         started sealed or without a leader cannot check a token, so see their /readyz first. Otherwise the token or certificate
         may have expired, or a restore has suspended the token.
-  # Fewer nodes are scraped than a node can reach. Members are named only if all nodes say who they are, which 0.11.0 does not.
+  # Fewer nodes are scraped than a node can reach. Members are named only if all nodes say who they are. A node that finds no
+  # member with its ID does not.
   {{- $reached := printf "sum by (%s) (keysteward_members{%s}) - on (%s) keysteward_attention{%s,code=\"member-unreachable\"}" $node $own $node $own }}
   {{- $tooFew := printf "max by (%s) (%s) > count by (%s) (keysteward_leader{%s})" $cluster $reached $cluster $own }}
   - alert: KeystewardMemberNotScraped
