@@ -178,7 +178,11 @@ func (v *View) AwaitedPause(pool uint32) *fsmpb.Pause {
 	if k == nil {
 		return nil
 	}
-	if unreservedDemand(v.txn, pool) <= coveringKeys(v.txn, v.Meta(), pool, math.MaxInt)-pausedFreeKeys(v.txn, pool) {
+	unpaused := coveringKeys(v.txn, v.Meta(), pool, math.MaxInt) - pausedFreeKeys(v.txn, pool)
+	for _, h := range v.formerHolders(pool) {
+		unpaused -= h.keys + h.lost - h.usable()
+	}
+	if unreservedDemand(v.txn, pool) <= unpaused {
 		return nil
 	}
 	return v.Pause(KeyTarget(k.GetPubkey()))

@@ -9,10 +9,6 @@ import (
 // This file decides for how many keys a pod's request counts, and lets the API ask for that
 // decision without a log entry.
 
-// predecessorWaitMS is how long a pod without own keys waits before it starts with too few. Its
-// predecessor with another name may be about to release more.
-const predecessorWaitMS = 5 * 60 * 1000
-
 // keysToSubtract returns by how many keys a request is lowered: for the pod's losses (key_lost.go),
 // and then for keys that the cluster does not buy.
 func (v *View) keysToSubtract(c keyRequest) (lost, unbought uint32) {
@@ -37,8 +33,9 @@ func (v *View) keysToSubtract(c keyRequest) (lost, unbought uint32) {
 //
 //   - A pod with own keys never waits for more. It adds unused keys, and former keys that are not
 //     recent.
-//   - Any other pod waits for [predecessorWaitMS], for quarantines that time alone will end, and
-//     for recent keys that are kept from it. It then takes all free keys.
+//   - Any other pod waits for [predecessorWaitMS], for due keys, and for recent keys that are kept
+//     from it. It then takes all free keys. If it seems to replace a pod, whose validators are down,
+//     it does not wait for keys that need an operator.
 func (v *View) keysToGoWithout(c keyRequest, wanted uint32) uint32 {
 	p := c.GetPod()
 	r := v.Request(p.GetNamespace(), p.GetName())
@@ -74,13 +71,16 @@ func (v *View) keysToGoWithout(c keyRequest, wanted uint32) uint32 {
 // awaitsPredecessor reports whether time may still bring keys to a request, which is nil if it is
 // new.
 func (v *View) awaitsPredecessor(r *fsmpb.Request, holders []formerHolder) bool {
-	if r == nil || v.Meta().GetClusterTimeMs() < r.GetSinceMs()+predecessorWaitMS {
+	if r == nil || isYoung(r, v.Meta()) {
 		return true
 	}
 	pool := r.GetPool()
-	needOperator := pausedFreeKeys(v.txn, pool) + awaitedKeys(v.txn, v.Meta(), pool)
-	isKept := func(h formerHolder) bool { return keptUntil(h.window, r) > 0 }
-	return dueKeys(v.txn, v.Meta(), pool) > needOperator || slices.ContainsFunc(holders, isKept)
+	due := dueKeys(v.txn, v.Meta(), pool)
+	isReplaced := func(h formerHolder) bool { return h.isRecent() || areSiblings(h.pod, r.GetPod()) }
+	if slices.ContainsFunc(holders, isReplaced) {
+		due -= pausedFreeKeys(v.txn, pool) + awaitedKeys(v.txn, v.Meta(), pool)
+	}
+	return due > 0 || slices.ContainsFunc(holders, func(h formerHolder) bool { return keptUntil(h.window, r) > 0 })
 }
 
 // AllocationOutlook says how the present state answers a pod's request for keys.

@@ -76,8 +76,9 @@ func TestNewPodWaitsBeforeItStartsWithFewer(t *testing.T) {
 			return f.running("a", 1)
 		}, 5},
 		"not for an operator": {func(f *fleet) [][]byte {
-			f.unconfirmed(1)
-			return nil
+			defer f.stops("a")
+			defer f.unconfirmed(1)
+			return f.running("a", 1)
 		}, 5},
 		"for a quarantine": {func(f *fleet) [][]byte {
 			keys := f.unconfirmed(1)
@@ -110,6 +111,20 @@ func TestNewPodWaitsBeforeItStartsWithFewer(t *testing.T) {
 		require.True(t, f.outlook("new", 4).IsPending)
 		f.pass(1)
 		f.gets("new", 4, keys...)
+	})
+	t.Run("for its import, unless it replaces a pod", func(t *testing.T) {
+		t.Parallel()
+		f := newFleet(t)
+		keys := f.running(oldWeb, 1)
+		f.acceptFewer()
+		f.stops(oldWeb)
+		f.pass(15)
+		f.unconfirmed(9)
+		f.waits("moving", 10)
+		f.waits(newWeb, 10)
+		f.pass(6)
+		require.True(t, f.outlook("moving", 10).IsPending)
+		f.gets(newWeb, 10, keys...)
 	})
 	t.Run("for any key", func(t *testing.T) {
 		t.Parallel()

@@ -325,3 +325,20 @@ func TestUpgradeReturnsReservedKeysToTheirPods(t *testing.T) {
 	require.Contains(t, f.View().Request("ns", "large").GetReserved(), signed)
 	f.orders(23)
 }
+
+func TestOldestRequestGetsAnyFreeKeyAtDefaultsLevel(t *testing.T) {
+	t.Parallel()
+	f := newFleetAt(t, DefaultsLevel)
+	keys := f.running("a", 2)
+	f.retireByForce(keys[0])
+	f.waits("older", 100)
+	f.waits("a", 3)
+	f.ok(f.unretirementOf(keys[0]))
+	f.confirmKey(keys[0])
+	require.Equal(t, "ns/older", f.View().Key(keys[0]).GetReservedBy())
+
+	f = newFleetAt(t, DefaultsLevel)
+	f.withLosses("a", 2, 1)
+	f.stops("a")
+	f.waits("renamed", 2)
+}

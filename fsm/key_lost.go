@@ -173,7 +173,7 @@ func (v *View) lossesOnOffer(l *fsmpb.LostKeys) int {
 	if v.Request(p.GetNamespace(), p.GetName()) != nil {
 		return 0
 	}
-	hasKeysToOffer := v.countFormerKeys(p, l.GetPool(), false) > 0
+	hasKeysToOffer := firstWithPrefix(v.txn, tableKeys, indexFormer, podInPoolID(p, l.GetPool())) != nil
 	if a := v.Allocation(p.GetNamespace(), p.GetName()); a != nil {
 		hasKeysToOffer = isDue(a) && a.GetPool() == l.GetPool()
 	}

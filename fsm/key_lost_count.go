@@ -139,16 +139,18 @@ func (w keyTxn) followReturn(old, k *fsmpb.Key, isBack bool) {
 }
 
 // countReturnedKeysAgain runs after a pod has been granted these keys, which are the rows from
-// before. A running pod awaits a former key only if that key has returned.
+// before. A running pod holds fewer keys than it has left only if keys have returned.
 func (w keyTxn) countReturnedKeysAgain(taker *fsmpb.Pod, keys []*fsmpb.Key) {
 	if !w.follows(lossesOnlyForbidPurchases) {
 		return
 	}
-	ofRunningPods := slices.DeleteFunc(slices.Clone(keys), func(k *fsmpb.Key) bool {
-		return k.GetFormerHolder() == taker.FullName() || w.allocation(podNamed(k.GetFormerHolder())) == nil
-	})
-	for _, l := range w.lossesWithoutHolder(ofRunningPods) {
-		w.addLosses(l.pod, l.pool, count32(l.pubkeys), l.pubkeys)
+	for _, k := range keys {
+		p := podNamed(k.GetFormerHolder())
+		a := w.allocation(p)
+		isOthers := a != nil && p.FullName() != taker.FullName()
+		if isOthers && w.view().LostKeysOf(p, PoolID(k)).GetLeft() > count32(a.GetKeys()) {
+			w.addLosses(p, PoolID(k), 1, [][]byte{k.GetPubkey()})
+		}
 	}
 }
 

@@ -19,7 +19,8 @@ import (
 //
 // A pod without own keys may be another one under a new name. So step 2 begins with its siblings,
 // then with pods that had as many keys as it asks for, then with those that have lost the fewest.
-// If the pods of a Deployment restart together, each thus takes over from one of them.
+// If the pods of a Deployment restart together, each thus takes over from one of them. While its
+// predecessor may still have the keys, it leaves out other pods that have losses.
 //
 // Unused keys move up in two cases, in which the request is unlikely to come from a renamed pod.
 // They precede recent keys for a pod with own keys. And unless they are needed as spare keys, they
@@ -66,18 +67,19 @@ func (v *View) offerTo(r *fsmpb.Request, formerHolders func() []formerHolder) of
 	if o.lacks == 0 {
 		return o // A restart does not visit the other pods.
 	}
-	holders := slices.DeleteFunc(otherThan(p, formerHolders()), func(h formerHolder) bool {
-		return keptUntil(h.window, r) > 0
-	})
+	isKept := func(h formerHolder) bool { return keptUntil(h.window, r) > 0 }
 	atMost := unusedKeys(v.txn, pool) + pausedFreeKeys(v.txn, pool)
-	for _, h := range holders {
-		atMost += h.keys + h.lost
+	for _, h := range formerHolders() {
+		if !isKept(h) {
+			atMost += h.keys + h.lost
+		}
 	}
 	if atMost < o.lacks {
-		return o // A request that waits reads no keys.
+		return o // A request that waits copies nothing.
 	}
+	holders := slices.DeleteFunc(otherThan(p, formerHolders()), isKept)
 	if !hasOwnKeys {
-		sortPredecessors(holders, p, o.lacks)
+		holders = v.likelyPredecessors(r, holders)
 	}
 	spares := v.wantedSpares(pool)
 	unused := appendUpTo(nil, o.lacks+spares, rows(v.txn, tableKeys, indexUnused, poolKey(pool)...))
@@ -107,8 +109,14 @@ func (v *View) offerTo(r *fsmpb.Request, formerHolders func() []formerHolder) of
 	return o
 }
 
-// sortPredecessors puts those pods first that p most likely replaces, if it asks for n keys.
-func sortPredecessors(holders []formerHolder, p *fsmpb.Pod, n int) {
+// likelyPredecessors puts those pods first that the request's pod most likely replaces.
+func (v *View) likelyPredecessors(r *fsmpb.Request, holders []formerHolder) []formerHolder {
+	p, n := r.GetPod(), int(r.GetWant())
+	awaitsSibling := v.awaitsSibling(r)
+	hasQuarantine := firstWithPrefix(v.txn, tableAllocations, indexDue, poolKey(r.GetPool())) != nil
+	holders = slices.DeleteFunc(holders, func(h formerHolder) bool {
+		return h.lost > 0 && !areSiblings(h.pod, p) && (awaitsSibling || (hasQuarantine && !h.isRecent()))
+	})
 	first := func(a, b bool) int {
 		switch {
 		case a == b:
@@ -124,6 +132,38 @@ func sortPredecessors(holders []formerHolder, p *fsmpb.Pod, n int) {
 			first(a.usable() == n, b.usable() == n),
 			cmp.Compare(a.lost, b.lost))
 	})
+	return holders
+}
+
+// awaitsSibling reports whether a sibling's keys are in quarantine, or may be about to be released.
+func (v *View) awaitsSibling(r *fsmpb.Request) bool {
+	p := r.GetPod()
+	prefix := []byte(p.GetNamespace() + "\x00" + deploymentOf(p.GetName()) + "-")
+	for a := range rows(v.txn, tableAllocations, indexID, prefix...) {
+		if areSiblings(a.GetPod(), p) && a.GetPool() == r.GetPool() && (isDue(a) || isYoung(r, v.Meta())) {
+			return true
+		}
+	}
+	return false
+}
+
+// predecessorWaitMS is how long after a request its pod's predecessor may still be stopping.
+const predecessorWaitMS = 5 * 60 * 1000
+
+func isYoung(r *fsmpb.Request, m *fsmpb.Meta) bool {
+	return m.GetClusterTimeMs() < r.GetSinceMs()+predecessorWaitMS
+}
+
+// endPredecessorWaits runs after the cluster time has advanced from beforeMS.
+func (w keyTxn) endPredecessorWaits(beforeMS uint64) {
+	if !w.follows(podsGetTheirKeysBack) {
+		return
+	}
+	for r := range w.view().Requests() {
+		if beforeMS < r.GetSinceMs()+predecessorWaitMS && !isYoung(r, w.meta) {
+			w.markCoverChanged(r.GetPool())
+		}
+	}
 }
 
 // completingOffer returns an offer that can replace all that a stored request waits for. A signed

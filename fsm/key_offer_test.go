@@ -51,11 +51,120 @@ func TestRenamedPodFindsItsPredecessor(t *testing.T) {
 			require.Equal(t, 5*(2-paused), open)
 			f.withdraw("keystores")
 			f.waits("larger", 7)
+			f.orders(1)
 			f.withdraw("larger")
 			f.gets("renamed", 6, a...)
 			f.orders(0)
 		}
 	})
+}
+
+func TestKeystoresWaitForThePauseOfTheSurvivingKey(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t)
+	f.pauseFor(KeyTarget(f.withLosses("a", 6, 5)[0]))
+	f.stops("a")
+	f.asksForKeystores("renamed", 3)
+	f.orders(0)
+	require.NotNil(t, f.View().AwaitedPause(f.View().Pool("x").GetId()))
+}
+
+const (
+	oldWeb = "web-5d8f7c9b64-x7k2q"
+	newWeb = "web-5d8f7c9b64-m4tzp"
+)
+
+func TestRenamedPodWaitsForItsPredecessorInsteadOfTakingOtherLosses(t *testing.T) {
+	t.Parallel()
+	// besideLosses has a released pod with losses, and a healthy one with keystores.
+	besideLosses := func(t *testing.T, healthy string, minutes int) (f *fleet, survivor, keys [][]byte) {
+		t.Helper()
+		f = newFleet(t)
+		survivor = f.withLosses("api", 6, 5)
+		keys = f.addUnused(6)
+		f.asksForKeystores(healthy, 6)
+		f.stops("api")
+		f.pass(minutes)
+		return f, survivor, keys
+	}
+	t.Run("in quarantine", func(t *testing.T) {
+		t.Parallel()
+		f, _, keys := besideLosses(t, "web", 15)
+		f.stops("web")
+		f.waits("renamed", 6)
+		f.pass(1)
+		require.Equal(t, keys, f.keysOf("renamed"))
+	})
+	t.Run("a sibling in a long quarantine", func(t *testing.T) {
+		t.Parallel()
+		f, _, keys := besideLosses(t, oldWeb, 0)
+		f.free(oldWeb, proof(), 10*60_000)
+		f.waits(newWeb, 6)
+		f.pass(10)
+		require.Equal(t, keys, f.keysOf(newWeb))
+	})
+	t.Run("a sibling that still runs", func(t *testing.T) {
+		t.Parallel()
+		f, survivor, _ := besideLosses(t, oldWeb, 0)
+		f.waits(newWeb, 6)
+		f.pass(4)
+		require.Empty(t, f.keysOf(newWeb))
+		f.pass(1)
+		require.Equal(t, survivor, f.keysOf(newWeb))
+	})
+	for name, ask := range map[string]func(*fleet) string{
+		"not if that pod was just released": func(f *fleet) string {
+			f.stops(oldWeb)
+			return "renamed"
+		},
+		"not for another Deployment": func(f *fleet) string {
+			f.free(oldWeb, proof(), 0)
+			f.asksForKeystores("web-other-5d8f7c9b64-x7k2q", 6)
+			return newWeb
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFleet(t)
+			survivor := f.withLosses("api", 6, 5)
+			f.addUnused(6)
+			f.asksForKeystores(oldWeb, 6)
+			pod := ask(f)
+			f.stops("api")
+			f.gets(pod, 6, survivor...)
+		})
+	}
+	t.Run("not for a sibling in another pool", func(t *testing.T) {
+		t.Parallel()
+		f := newFleet(t)
+		f.pool = "y"
+		f.running(oldWeb, 1)
+		f.pool = "x"
+		survivor := f.withLosses("api", 2, 1)
+		f.stops("api")
+		f.gets(newWeb, 2, survivor...)
+	})
+	t.Run("not beside healthy keys or a released sibling", func(t *testing.T) {
+		t.Parallel()
+		f := newFleet(t)
+		f.running("web-5d8f7c9b64-bbbbb", 1)
+		keys := append(f.withLosses(oldWeb, 2, 1), f.running("healthy", 1)...)
+		f.stops(oldWeb)
+		f.stops("healthy")
+		f.gets(newWeb, 3, keys...)
+	})
+}
+
+func TestKeyThatAPodGaveUpIsNoLossForItsSuccessor(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t)
+	keys := f.running("a", 4)
+	f.stops("a")
+	f.gets("a", 2, keys[:2]...)
+	f.starts["a"]++
+	f.waits("a", 4)
+	f.gets("other", 2, keys[2:]...)
+	require.Zero(t, f.lost("a"))
 }
 
 func TestPodWithOwnKeysLooksForNoPredecessor(t *testing.T) {

@@ -31,9 +31,11 @@ func (w clusterTxn) beginSession(b *fsmpb.BeginSession) Result {
 // tick advances cluster time. It then ends the leases and quarantines that have run out, and
 // forgets exits that no longer count toward the daily limit.
 func (w clusterTxn) tick(t *fsmpb.Tick) Result {
+	before := w.meta.GetClusterTimeMs()
 	w.meta.ClusterTimeMs += min(t.GetElapsedMs(), MaxTickMS)
 	w.keys().expireCountedExits()
 	w.keys().endReturnWindows()
+	w.keys().endPredecessorWaits(before)
 	w.keys().endLeases()
 	for {
 		a := lowestRow(w.txn, tableAllocations, indexFreeAt)

@@ -38,7 +38,7 @@ type clusterTxn struct{ *entryTxn }
 //   - Allocations: resumeHolding, removeFromAllocation and recordRemoval.
 //   - The keys that pods have lost: countLostKeys, lossesWithoutHolder, countLosses,
 //     takeLostKeysAlong, mergeLostKeys, deleteLostKeys and trackKey.
-//   - The keys that pods had last: endReturnWindows and upgradeFormerKeys.
+//   - The keys that pods had last: endReturnWindows, endPredecessorWaits and upgradeFormerKeys.
 //   - Quarantines: quarantineAfterOtherSigner, confirmStoppedElsewhere, prolongWait, endLeases,
 //     endQuarantine and endQuarantinesWithoutPod.
 //   - The gate, which says whether a key may be used: gate.
