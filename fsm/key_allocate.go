@@ -76,7 +76,8 @@ func (w keyTxn) allocateKeys(c keyRequest) Result {
 		noneLeft := refuseNoKeysLeft(p.FullName(), plural(int(asked), "key"), w.view().PoolName(c.pool))
 		return Result{Value: Allocated{Lost: lost, NoneLeft: noneLeft}}
 	}
-	answer := Allocated{Allocation: w.allocation(p), Lost: w.view().LostKeysOf(p, c.pool).GetCount(), Unbought: unbought}
+	lost = w.view().LostKeysOf(p, c.pool).GetCount()
+	answer := Allocated{Allocation: w.allocation(p), Lost: lost, Unbought: unbought}
 	// Return the pending request only if it is this pod's. It could belong to a newer pod with the
 	// same name.
 	if r := w.request(p); r.GetPod().GetUid() == p.GetUid() {

@@ -302,6 +302,7 @@ func (w keyTxn) upgradeFormerKeys() {
 			}
 		}
 		w.removeFromRequest(r.GetPod(), freed)
+		w.grantIfReady(w.request(r.GetPod())) // A loss could leave a complete request pending.
 	}
 	for p := range w.view().AllPools() {
 		if p.GetDeleted() {

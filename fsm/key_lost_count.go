@@ -97,6 +97,9 @@ func (w keyTxn) lowerRequestTo(r *fsmpb.Request, keys uint32) {
 	r.Want -= surplus
 	mustInsert(w.txn, tableRequests, r)
 	w.trimReservations(r)
+	if w.follows(lossesOnlyForbidPurchases) {
+		w.grantIfReady(w.request(r.GetPod()))
+	}
 }
 
 // trackKey runs before every write of a key, so that no way back can miss rule 3. It also notes the

@@ -163,6 +163,22 @@ func TestLossEndsARequestThatNeedsNothingElse(t *testing.T) {
 	require.NoError(t, f.View().Check())
 }
 
+func TestLossCompletesARequestWhoseOtherKeysAreReady(t *testing.T) {
+	t.Parallel()
+	for _, level := range []uint32{DefaultsLevel, ReturnLevel} {
+		f := newFleetAt(t, level)
+		paused := f.running("a", 1)
+		f.pauseFor(KeyTarget(paused[0]))
+		f.stops("a")
+		unused := f.addUnused(1)
+		f.asksForKeystores("a", 2)
+		f.do(&fsmpb.RetireKeys{Pubkeys: paused, Reason: RetiredExited})
+		require.Equal(t, level == DefaultsLevel, f.View().Request("ns", "a") != nil)
+		f.ok(&fsmpb.RaiseFeatureLevel{Level: ReturnLevel})
+		require.Equal(t, unused, f.keysOf("a"))
+	}
+}
+
 func TestSharedKeyHasNoFormerHolder(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t)

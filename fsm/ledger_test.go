@@ -358,7 +358,7 @@ func (l *ledger) allocate(t rapid.TB, c *fsmpb.Allocate, res Result, before, aft
 	if answer.Request == nil {
 		require.Equal(t, uid, answer.Allocation.GetPod().GetUid(), "done, but held by another UID")
 		require.Equal(t, fsmpb.AllocationState_ALLOCATION_STATE_HELD, answer.Allocation.GetState())
-		require.GreaterOrEqual(t, len(answer.Allocation.GetKeys())+int(answer.Lost), int(n), "done, but with fewer keys")
+		require.GreaterOrEqual(t, len(answer.Allocation.GetKeys())+int(answer.Lost), int(n), "done with fewer keys")
 	} else {
 		require.Equal(t, uid, answer.Request.GetPod().GetUid(), "told about the request of another UID")
 		require.GreaterOrEqual(t, answer.Request.GetKeys(), n)

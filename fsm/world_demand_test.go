@@ -169,7 +169,8 @@ func (w *world) followGrants(before *View) {
 			for _, key := range keys[:n] {
 				heir.keys[key] = true
 			}
-			heir.ordered = max(heir.ordered, int(l.GetLeft()+l.GetCount()), w.asked[w.pod(l.GetPod().GetName()).GetUid()])
+			asked := w.asked[w.pod(l.GetPod().GetName()).GetUid()]
+			heir.ordered = max(heir.ordered, int(l.GetLeft()+l.GetCount()), asked)
 			keys = keys[n:]
 		}
 	}

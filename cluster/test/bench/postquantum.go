@@ -72,7 +72,7 @@ func (c *keyComparison) measure(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	more := bits.Len(uint(c.cores - 1)) //nolint:gosec // not negative
+	more := bits.Len(uint(c.cores - 1))
 	size := leanxmss.Size{XMSS: leafLevels + more, VRF: slotLevels + more}
 	for tree, levels := range []int{leanxmss.XMSS: size.XMSS, leanxmss.VRF: size.VRF} {
 		tree := leanxmss.Tree(tree)

@@ -58,8 +58,8 @@ func reportLostKeys(cmd *cobra.Command, a wire.Allocation) {
 		kit.Warn(cmd, pods.LostKeysText(lost))
 	}
 	if a.UnboughtKeys > 0 {
-		kit.Warn(cmd, format.Plural(a.UnboughtKeys, "key")+" subtracted from --keys, because the servers buy none now; "+
-			"restart the pod when more keys are free, or when they pay (before Izar: --deposits-before-izar)")
+		kit.Warn(cmd, format.Plural(a.UnboughtKeys, "key")+" subtracted from --keys, because the servers buy none "+
+			"now; restart the pod when more keys are free, or when they pay (before Izar: --deposits-before-izar)")
 	}
 }
 
