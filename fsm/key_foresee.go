@@ -33,9 +33,10 @@ func (v *View) keysToSubtract(c keyRequest) (lost, unbought uint32) {
 //
 //   - A pod with own keys never waits for more. It adds unused keys, and former keys that are not
 //     recent.
-//   - Any other pod waits for [predecessorWaitMS], for due keys, and for recent keys that are kept
-//     from it. It then takes all free keys. If it seems to replace a pod, whose validators are down,
-//     it does not wait for keys that need an operator.
+//   - Any other pod waits for [predecessorWaitMS], for quarantines that time alone will end, and
+//     for recent keys that are kept from it. It then takes all free keys.
+//   - It also waits for keys that need an operator's confirmation, if they complete its request and
+//     it does not seem to replace a pod, whose validators would be down meanwhile.
 func (v *View) keysToGoWithout(c keyRequest, wanted uint32) uint32 {
 	p := c.GetPod()
 	r := v.Request(p.GetNamespace(), p.GetName())
@@ -56,29 +57,28 @@ func (v *View) keysToGoWithout(c keyRequest, wanted uint32) uint32 {
 	holders := otherThan(p, v.formerHolders(c.pool))
 	if own > 0 {
 		holders = slices.DeleteFunc(holders, formerHolder.isRecent)
-	} else if v.awaitsPredecessor(r, holders) {
-		return 0
 	}
 	for _, h := range holders {
 		free += h.usable()
 	}
-	if own+free == 0 {
+	short := max(0, int(wanted)-own-free)
+	if own == 0 && (free == 0 || v.awaitsMoreKeys(r, holders, short)) {
 		return 0
 	}
-	return uint32(max(0, int(wanted)-own-free)) //nolint:gosec // at most wanted
+	return uint32(short) //nolint:gosec // at most wanted
 }
 
-// awaitsPredecessor reports whether time may still bring keys to a request, which is nil if it is
-// new.
-func (v *View) awaitsPredecessor(r *fsmpb.Request, holders []formerHolder) bool {
+// awaitsMoreKeys reports whether a pod without own keys waits, while it is short of this many. Its
+// request is nil if it is new.
+func (v *View) awaitsMoreKeys(r *fsmpb.Request, holders []formerHolder, short int) bool {
 	if r == nil || isYoung(r, v.Meta()) {
 		return true
 	}
 	pool := r.GetPool()
-	due := dueKeys(v.txn, v.Meta(), pool)
+	due := dueKeys(v.txn, v.Meta(), pool) - pausedFreeKeys(v.txn, pool)
 	isReplaced := func(h formerHolder) bool { return h.isRecent() || areSiblings(h.pod, r.GetPod()) }
-	if slices.ContainsFunc(holders, isReplaced) {
-		due -= pausedFreeKeys(v.txn, pool) + awaitedKeys(v.txn, v.Meta(), pool)
+	if due < short || slices.ContainsFunc(holders, isReplaced) {
+		due -= awaitedKeys(v.txn, v.Meta(), pool)
 	}
 	return due > 0 || slices.ContainsFunc(holders, func(h formerHolder) bool { return keptUntil(h.window, r) > 0 })
 }

@@ -77,8 +77,20 @@ func TestNewPodWaitsBeforeItStartsWithFewer(t *testing.T) {
 		}, 5},
 		"not for an operator": {func(f *fleet) [][]byte {
 			defer f.stops("a")
-			defer f.unconfirmed(1)
+			defer f.unconfirmed(2)
 			return f.running("a", 1)
+		}, 5},
+		"not for too few imports": {func(f *fleet) [][]byte {
+			f.unconfirmed(2)
+			return nil
+		}, 5},
+		"not for a pause": {func(f *fleet) [][]byte {
+			for _, key := range f.running("a", 1) {
+				f.pauseFor(KeyTarget(key))
+			}
+			f.stops("a")
+			f.pass(15)
+			return nil
 		}, 5},
 		"for a quarantine": {func(f *fleet) [][]byte {
 			keys := f.unconfirmed(1)
