@@ -13,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/refusaltext"
+	"github.com/keysteward/keysteward/node/ethereum/izar"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 	"github.com/keysteward/keysteward/node/format"
 )
@@ -37,6 +38,13 @@ func pendingStatus(view *fsm.View, c *access.Caller, body allocationBody) wire.P
 		return supersededStatus(view, body, r)
 	}
 	p := PendingOf(view, c, r)
+	waitsForIzar := body.command.GetAllocate().GetAcceptsFewer() || body.command.GetAllocateToSigner().GetAcceptsFewer()
+	if waitsForIzar && view.NeedsDeposit(r) {
+		// The deposit status names any other obstacle first, but this one outlasts them.
+		detail := "no keys are bought, because " + izar.Explanation + keptKeysText(view, r)
+		p.Reason = wire.Reason{Code: string(waiting.BeforeIzar), Detail: detail, Since: p.Since}
+		return p
+	}
 	if (p.Depositing > 0 || p.Reason.Code == reasonGenerating) && hasUnconfirmedAdoptedKeys(view) {
 		p.Reason.Detail += "; warning: the cluster is paying for new keys, " +
 			"although adopted keys are waiting for keysteward keys confirm-stopped"
@@ -79,18 +87,24 @@ func PendingOf(view *fsm.View, c *access.Caller, r *fsmpb.Request) wire.PendingA
 			deposits[view.Deposit(pubkey).GetState()]++
 		}
 	}
-	open, kept := view.FormerKeysFor(r)
+	open, _ := view.FormerKeysFor(r)
 	p.Ready += open
 	p.Missing = max(0, p.Keys-p.Held-p.Ready-p.Depositing)
 	p.Reason = reasonFor(view, c, r, a, p, deposits)
-	if kept > 0 {
-		p.Reason.Detail += fmt.Sprintf("; %s kept for 15 minutes after a release, because the pod may return",
-			format.Plural(kept, "free key"))
-	}
+	p.Reason.Detail += keptKeysText(view, r)
 	if p.Reason.Code != reasonQuarantine && view.AwaitsConfirmation(r) {
 		p.Reason.Detail += "; imported keys are also awaited, until " + untilConfirmed
 	}
 	return p
+}
+
+func keptKeysText(view *fsm.View, r *fsmpb.Request) string {
+	_, kept := view.FormerKeysFor(r)
+	if kept == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; %s kept for 15 minutes after a release, because the pod may return",
+		format.Plural(kept, "free key"))
 }
 
 // supersededStatus describes a request that disappeared from the state before it could be answered.

@@ -2,7 +2,6 @@ package server
 
 import (
 	"bytes"
-	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
@@ -52,13 +51,9 @@ func TestServerTellsAPodThatItWaitsForIzar(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, admin.PutSeed(t.Context(), wire.SealedSeed{Recipient: status.Recipient, Sealed: seed}))
 
-			// A request is stored if it arrives before the schedule is read, so each attempt is a
-			// new pod.
-			pods := 0
 			require.Eventually(t, func() bool {
-				pods++
 				code, text := s.call(s.admin, http.MethodPost, "http://"+s.api+"/v1/allocations",
-					fmt.Sprintf(`{"namespace":"default","pod":"p-%d","podUid":"u-%[1]d","keys":1}`, pods))
+					`{"namespace":"default","pod":"p","podUid":"u","keys":1}`)
 				return code == http.StatusAccepted && strings.Contains(text, `"before-izar"`)
 			}, patience, 100*time.Millisecond)
 		})
