@@ -83,7 +83,8 @@ func TestSignedDepositCompletesBeforeIzar(t *testing.T) {
 	for range 3 {
 		s.runUntilStable(d, leader)
 	}
-	s.requirePaid(1)
+	require.EqualValues(t, 1, s.Count())
+	require.Equal(t, 1, s.States()[fsmpb.DepositState_DEPOSIT_STATE_FINAL])
 	require.Equal(t, string(waiting.BeforeIzar), s.Status())
 }
 
