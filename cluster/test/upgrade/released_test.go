@@ -132,10 +132,12 @@ func restoreReleasedBackup(t *testing.T, from release) {
 	c.must("restore", from.file(backupFile), "--replace-cluster", empty.ClusterID, "--yes")
 	c.confirmRestore()
 	// Members, clouds' keys, and values that depend on the time of the restore differ. The recorded
-	// leader can still have shown why deposits waited before they were resumed.
+	// leader can still have shown why deposits waited before they were resumed. A fee recipient
+	// that was rejected before the backup is no longer offered as the backup's version.
 	others := regexp.MustCompile(`^\./v1/(cluster|seal|restore|` +
 		`audit)\.|\.(fence|since|time|revision|generation|requestName|commonName)$` +
-		`|\.(instance|statusctxid|resources\[\d\]\.name)$|^\./v1/deposits\.waiting$`)
+		`|\.(instance|statusctxid|resources\[\d\]\.name)$|^\./v1/deposits\.waiting$` +
+		`|\.backupSpec\.feeRecipient$`)
 	restored := readAnswers(t, from.file(restoredFile))
 	dropPausesFromAfterTheBackup(restored)
 	c.requireSameAnswers(c.nodes.APIs()[0], restored, runtimeValues, waitReason, displayText, others)
