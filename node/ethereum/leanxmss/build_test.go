@@ -34,7 +34,8 @@ func TestBuildContinuesWhereItWasCanceled(t *testing.T) {
 	var reached uint64
 	var onDisk []byte
 	_, err := Build(ctx, testSeed(t), smallSize, Options{Checkpoint: name, Progress: func(done, _ uint64) {
-		if reached = done; done > 0 {
+		reached = done
+		if done > 0 {
 			onDisk, _ = os.ReadFile(name)
 			cancel()
 		}

@@ -103,7 +103,8 @@ func (c *checkpoint) read(p *pass, has []bool) error {
 		} else if err != nil {
 			return fmt.Errorf("read the checkpoint: %w", err)
 		}
-		if has[unit] = hmac.Equal(tag, c.tag(p.offsetOf(unit), nodes)); has[unit] {
+		has[unit] = hmac.Equal(tag, c.tag(p.offsetOf(unit), nodes))
+		if has[unit] {
 			copy(p.cache.unit(unit), nodes)
 		}
 	}

@@ -44,7 +44,8 @@ func (t *tree) compute(ctx context.Context, workers int, units []int, done func(
 	var failure error
 	for r := range results {
 		if failure == nil {
-			if failure = done(r.unit, r.nodes); failure != nil {
+			failure = done(r.unit, r.nodes)
+			if failure != nil {
 				stop(failure)
 			}
 		}

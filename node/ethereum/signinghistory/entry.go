@@ -169,7 +169,8 @@ func (*blsKeys) field(r *reader, e *entry, name string) error {
 	}
 	var pubkey *validator.PublicKey
 	return r.decode(&pubkey, func([]byte) error {
-		if e.pubkey = nil; pubkey != nil {
+		e.pubkey = nil
+		if pubkey != nil {
 			e.pubkey, e.key.PublicKey = *pubkey, *pubkey
 		}
 		return nil
