@@ -29,7 +29,7 @@ import (
 //  1. The count is subtracted from a request, but not below left or the pod's own keys. The part
 //     that was not subtracted is used up, because the operator has lowered the request herself.
 //  2. Where the cluster cannot pay, every free key is a stand-in, unless it is recent.
-//  3. Where it can pay, a stand-in could make it buy a key for somebody else. So only a pod that
+//  3. Where it can pay, a stand-in could make it buy a key for another pod. So only a pod that
 //     would have no key gets stand-ins, and only other pods' former keys.
 //  4. A stand-in lowers the count. If another pod awaits that key, the loss passes to that pod.
 //  5. A pod that takes the former keys of a released pod takes over that pod's count, as far as it

@@ -72,7 +72,7 @@ type spender struct {
 	fullAt time.Time
 }
 
-// payer is the caller who has caused a record, with her allowance. It is zero if nobody pays.
+// payer is the caller who has caused a record, with her allowance. It is zero for a free one.
 type payer struct {
 	allowance string
 	caller    *fsmpb.Caller

@@ -176,7 +176,7 @@ func (a *assembler) eachRound(constantBytes int, body func()) {
 	a.op("JNE", "round")
 }
 
-// prepareRounds sets the registers of eachRound. If nobody reads more than the first row, the loop
+// prepareRounds sets the registers of eachRound. If only the first row is needed, the loop
 // leaves out the last round, and the caller emits a shorter one.
 func (a *assembler) prepareRounds(constants string, constantBytes int, out []lane) (isLastLeft bool) {
 	n := rounds
