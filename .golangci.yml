@@ -67,7 +67,7 @@ linters:
             - "${config-path}/api/{attention,restoreadvice,wire}/*.go"
             - "${config-path}/node/{atomicfile,format,logqueue,outside,redial,reload,shell,sleep,textfile}/**.go"
             - "${config-path}/node/backup/*.go"
-            - "${config-path}/node/ethereum/{leanxmss,signinghistory,validator}/**.go"
+            - "${config-path}/node/ethereum/{leanxmss,pqfile,signinghistory,validator}/**.go"
             - "${config-path}/node/kubernetes/kubeconfig/*.go"
           allow:
             - github.com/keysteward/keysteward/client
@@ -80,6 +80,7 @@ linters:
             - github.com/keysteward/keysteward/node/atomicfile
             - github.com/keysteward/keysteward/node/backup$
             - github.com/keysteward/keysteward/node/ethereum/leanxmss
+            - github.com/keysteward/keysteward/node/ethereum/pqfile
             - github.com/keysteward/keysteward/node/ethereum/signinghistory
             - github.com/keysteward/keysteward/node/ethereum/validator
             - github.com/keysteward/keysteward/node/format

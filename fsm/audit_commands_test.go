@@ -63,6 +63,12 @@ var onRecord = map[protoreflect.Name]string{
 
 	"clear_lost_keys": "",
 
+	"assign_p_q_keys":      "",
+	"import_p_q_key":       "",
+	"store_p_q_trees":      "",
+	"issue_p_q_requests":   "",
+	"observe_p_q_requests": "a leader's view of the chain; only what the finalized state has is recorded",
+
 	"drop_rejected_exit": "follows the record of the failed exit",
 
 	"adopt_keys": "", // each key that is adopted, and the end of the search

@@ -27,6 +27,7 @@ const (
 	graveKeyExport
 	graveAdminToken
 	graveRestore
+	gravePQDisclosure
 )
 
 // graveChangeNames are the values of a metric's label, so they never change.
@@ -37,10 +38,12 @@ var graveChangeNames = [...]string{
 	graveKeyExport:         "key-export",
 	graveAdminToken:        "admin-token",
 	graveRestore:           "restore",
+	gravePQDisclosure:      "pq-disclosure",
 }
 
 // GraveChanges returns how often an address was changed, a key was moved or exported, an admin's
-// token was created, or a backup was restored. It has every kind, even if its count is 0.
+// token was created, a backup was restored, or account seeds were disclosed. It has every kind,
+// even if its count is 0.
 func (v *View) GraveChanges() map[string]uint64 {
 	var counts [len(graveChangeNames)]uint64
 	copy(counts[:], v.Meta().GetGraveChanges())

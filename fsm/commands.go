@@ -156,6 +156,19 @@ var commands = commandTable(
 	newCommandRow(depositTxn.signStakeChange, ExportLevel, duringRestore, nil),
 	newCommandRow(depositTxn.finishStakeChange, ExportLevel, duringRestore, nil),
 
+	// Post-quantum keys
+	newCommandRow(pqTxn.assignKeys, ReturnLevel, afterRestore, func(*fsmpb.AssignPQKeys) auditSubject {
+		return auditSubject{auditaction.PQDisclose, ""}
+	}),
+	newCommandRow(pqTxn.importKey, ReturnLevel, duringRestore, func(c *fsmpb.ImportPQKey) auditSubject {
+		return auditSubject{auditaction.PQImport, hexName(c.GetKey().GetPubkey())}
+	}),
+	newCommandRow(pqTxn.storeTrees, ReturnLevel, duringRestore, nil),
+	newCommandRow(pqTxn.issueRequests, ReturnLevel, afterRestore, func(*fsmpb.IssuePQRequests) auditSubject {
+		return auditSubject{auditaction.PQRequest, ""}
+	}),
+	newCommandRow(pqTxn.observeRequests, ReturnLevel, duringRestore, nil),
+
 	// Logical clouds
 	newCommandRow(revokingFormerUsers(cloudTxn.createOrReplace), baseLevel, duringRestore,
 		func(c *fsmpb.PutObject) auditSubject {

@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"iter"
 
 	"google.golang.org/protobuf/proto"
@@ -34,7 +35,7 @@ func (w depositTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 		return Result{Refusal: refuseKeyRetired(hexName(op.GetPubkey()), RetiredForeign)}
 	}
 	for other := range rows(w.txn, tableStakeChanges, indexChangesOfKey, op.GetPubkey()...) {
-		if isOpenChange(other) {
+		if isOpenChange(other) && !IsPQChange(other) {
 			return Result{Refusal: refuseStakeChangeOpen(hexName(op.GetPubkey()), other.GetId())}
 		}
 	}
@@ -68,6 +69,46 @@ func (w depositTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 	}
 	w.putStakeChange(s, auditaction.StakePlan, detail.String())
 	return Result{Value: s}
+}
+
+// pqAccount is [depositTxn.signingAccount] for post-quantum requests. They move no ETH and have a
+// deadline, so a restore's hold on payments does not apply to them.
+func (w depositTxn) pqAccount(chainID uint64, address []byte) (*fsmpb.Account, *Refusal) {
+	switch account := w.account(chainID, address); {
+	case account == nil:
+		return nil, refuseAccountUnknown(address, chainID)
+	case account.GetStop() != nil:
+		return nil, refuseAccountStopped(address, chainID, account.GetStop().GetReason())
+	case account.GetUnsettled():
+		return nil, refuseAccountUnsettled(address, chainID)
+	default:
+		return account, nil
+	}
+}
+
+// planPQChange plans the transaction of a post-quantum request, and returns its ID. The IDs sort in
+// the order of planning, and no restore repeats one.
+func (w depositTxn) planPQChange(c *fsmpb.IssuePQRequests, o *fsmpb.PQOrder) string {
+	s := &fsmpb.StakeChange{
+		Id: fmt.Sprintf("pq-%012d", w.nextFence()),
+		Operation: &fsmpb.StakeOperation{
+			Kind: fsmpb.StakeOperation_KIND_PQ_REQUEST, Pubkey: o.GetPubkey(), PqRequest: o.GetRequest(),
+			Contract: c.GetContract(),
+		},
+		State:         fsmpb.StakeChange_STATE_PLANNED,
+		ChainId:       c.GetChainId(),
+		Account:       c.GetAccount(),
+		Credentials:   w.view().CurrentCredentials(w.key(o.GetPubkey())),
+		PlannedAtMs:   w.meta.GetClusterTimeMs(),
+		PlannedWallMs: w.cmd.GetWallMs(),
+	}
+	mustInsert(w.txn, tableStakeChanges, s)
+	return s.GetId()
+}
+
+// IsPQChange reports whether a stake change sends a post-quantum request.
+func IsPQChange(s *fsmpb.StakeChange) bool {
+	return s.GetOperation().GetKind() == fsmpb.StakeOperation_KIND_PQ_REQUEST
 }
 
 // CanPlanAgain reports whether a stake change's ID may be used for a new plan. It may if s is nil,
@@ -121,6 +162,10 @@ func (w depositTxn) signStakeChange(c *fsmpb.SignStakeChange) Result {
 
 func (w depositTxn) takeNonce(s *fsmpb.StakeChange, a *fsmpb.Attempt) *Refusal {
 	account, refusal := w.signingAccount(s.GetChainId(), s.GetAccount())
+	if IsPQChange(s) {
+		account, refusal = w.pqAccount(s.GetChainId(), s.GetAccount())
+		refusal = cmp.Or(refusal, w.view().RefusePQChange(s))
+	}
 	switch {
 	case refusal != nil:
 		return refusal
@@ -273,10 +318,11 @@ func (v *View) StakeChangesOf(pubkey []byte) iter.Seq[*fsmpb.StakeChange] {
 	return rows(v.txn, tableStakeChanges, indexChangesOfKey, pubkey...)
 }
 
-// OpenStakeChangeOf returns the planned or pending change of a key, or nil if there is none.
+// OpenStakeChangeOf returns the planned or pending change of a key, or nil if there is none. It
+// leaves out a post-quantum request, which can wait for days and must not block an exit.
 func (v *View) OpenStakeChangeOf(pubkey []byte) *fsmpb.StakeChange {
 	for s := range v.StakeChangesOf(pubkey) {
-		if isOpenChange(s) {
+		if isOpenChange(s) && !IsPQChange(s) {
 			return s
 		}
 	}

@@ -41,6 +41,7 @@ func (v *View) Check() error {
 	c.checkErasures()
 	c.checkLostKeys()
 	c.checkFormerKeys()
+	c.checkPQKeys()
 	return errors.Join(c.violations...)
 }
 

@@ -85,6 +85,8 @@ func (w restoreTxn) rewind(c *fsmpb.FinishRestore, backup *View, old *entryTxn) 
 	if sameCluster {
 		w.keepLostKeys(old)
 	}
+	w.keepPQKeys(old)
+	w.keepPQRequests(old, sameCluster)
 	w.rewindClouds()
 	w.recordRevertedAddresses(old)
 	return nil

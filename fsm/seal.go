@@ -134,6 +134,11 @@ func allCiphertexts(txn *memdb.Txn) iter.Seq[[]byte] {
 				return
 			}
 		}
+		for k := range rows(txn, tablePQKeys, indexDataKeyVersion) {
+			if !yield(k.GetSealed()) {
+				return
+			}
+		}
 		for o := range rows(txn, tableObjects, indexDataKeyVersion) {
 			if !yield(ciphertextOf(o)) {
 				return

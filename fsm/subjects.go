@@ -21,6 +21,7 @@ func (w *entryTxn) clouds() cloudTxn     { return cloudTxn{w} }
 func (w *entryTxn) restores() restoreTxn { return restoreTxn{w} }
 func (w *entryTxn) seal() sealTxn        { return sealTxn{w} }
 func (w *entryTxn) tokens() tokenTxn     { return tokenTxn{w} }
+func (w *entryTxn) pq() pqTxn            { return pqTxn{w} }
 
 // clusterTxn has the leadership sessions, cluster time, the members, the feature level and the
 // network. Its files are session.go, feature.go and network.go. To the signing subject, it offers
@@ -63,6 +64,7 @@ type poolTxn struct{ *entryTxn }
 //   - Planning: planDeposit, firstUnpaidDeposit, maySign and retireCanceledDeposits.
 //   - Accounts: account, checkGenesis, moveNonce, and their stops (recordStop, addStop).
 //   - Progress: depositStatus and recordStepTime.
+//   - To post-quantum requests: pqAccount and planPQChange.
 //   - To restores: rewindStakeChanges.
 type depositTxn struct{ *entryTxn }
 
@@ -105,3 +107,7 @@ type sealTxn struct{ *entryTxn }
 // tokenTxn has the access tokens and the suspensions of people. To restores, it offers
 // keepSuspensions. The commands of clouds reach revokeFormerUsers through [revokingFormerUsers].
 type tokenTxn struct{ *entryTxn }
+
+// pqTxn has the post-quantum keys and the requests that register them. To restores, it offers
+// putPQKey and makePresent.
+type pqTxn struct{ *entryTxn }

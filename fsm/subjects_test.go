@@ -74,6 +74,7 @@ var subjectFiles = map[string]*regexp.Regexp{
 	"signingTxn": regexp.MustCompile(`^(legacy_)?signing[_.]`),
 	"cloudTxn":   regexp.MustCompile(`^cloud[_.]`),
 	"restoreTxn": regexp.MustCompile(`^(legacy_)?restore[_.]`),
+	"pqTxn":      regexp.MustCompile(`^pq_`),
 	"sealTxn":    regexp.MustCompile(`^seal[_.]`),
 	"tokenTxn":   regexp.MustCompile(`^token[_.]`),
 }

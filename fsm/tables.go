@@ -385,6 +385,36 @@ var tableReturnWindows = declare(tableSpec[*fsmpb.ReturnWindow]{
 	restore: restoreRule{rows: dropped},
 })
 
+var tablePQKeys = declare(tableSpec[*fsmpb.PQKey]{
+	name:  "pq_keys",
+	place: 33,
+	id:    (*fsmpb.PQKey).GetParameter,
+	indexes: []index[*fsmpb.PQKey]{
+		{indexOfValidator, nil, pqKeyOfValidatorID},
+		{indexAccount, isDerivedPQKey, func(k *fsmpb.PQKey) []byte {
+			return append(accountID(k.GetChainId(), k.GetAccount()), k.GetParameter()...)
+		}},
+		{indexDataKeyVersion, hasSealedSeed, func(k *fsmpb.PQKey) []byte {
+			return append(binary.BigEndian.AppendUint32(nil, DataKeyVersion(k.GetSealed())), k.GetParameter()...)
+		}},
+	},
+	restore: restoreRule{rows: merged}, // keepPQKeys
+})
+
+var tablePQValidators = declare(tableSpec[*fsmpb.PQValidator]{
+	name:    "pq_validators",
+	place:   34,
+	id:      (*fsmpb.PQValidator).GetPubkey,
+	restore: restoreRule{rows: merged}, // keepPQRequests
+})
+
+var tablePQChain = declare(tableSpec[*fsmpb.PQChain]{
+	name:    "pq_chain",
+	place:   35,
+	id:      onlyRow[*fsmpb.PQChain],
+	restore: restoreRule{rows: dropped},
+})
+
 // tableAudit has the whole log in one row. A snapshot ends with one record for each of its
 // records.
 var tableAudit = declare(tableSpec[*auditLog]{

@@ -80,6 +80,8 @@ type Config struct {
 	// PoolOnly rejects requests for which there are not enough free keys. It is set if the cluster
 	// makes no new deposits.
 	PoolOnly bool
+	// PQ serves the routes about post-quantum keys.
+	PQ PQConfig
 	// Unfunded is set if the servers have no funding account or no execution client.
 	Unfunded bool
 	// Izar refuses top-ups, and lets pods start with fewer keys, while it applies. It may be nil.

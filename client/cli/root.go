@@ -20,6 +20,7 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/cli/internal/pauses"
 	"github.com/keysteward/keysteward/client/cli/internal/pods"
+	"github.com/keysteward/keysteward/client/cli/internal/pq"
 	"github.com/keysteward/keysteward/client/cli/internal/seed"
 	"github.com/keysteward/keysteward/client/cli/internal/sidecars"
 	"github.com/keysteward/keysteward/client/contexts"
@@ -98,7 +99,7 @@ of --namespace, --pod and --watch.
 		getCommand(a), describeCommand(a))
 	addGroup(root, "keys", "Validator keys",
 		keys.PoolsCommand(a), keys.Command(a), pods.AssignmentsCommand(a), pauses.PauseCommand(a),
-		pauses.ResumeCommand(a), deposits.Command(a), deposits.DataCommand(a))
+		pauses.ResumeCommand(a), deposits.Command(a), deposits.DataCommand(a), pq.Command(a))
 	addGroup(
 		root,
 		"pods",

@@ -325,3 +325,23 @@ func (x *AllowReplacements) asField() isCommand_Body {
 func (x *ClearLostKeys) asField() isCommand_Body {
 	return &Command_ClearLostKeys{ClearLostKeys: x}
 }
+
+func (x *AssignPQKeys) asField() isCommand_Body {
+	return &Command_AssignPQKeys{AssignPQKeys: x}
+}
+
+func (x *ImportPQKey) asField() isCommand_Body {
+	return &Command_ImportPQKey{ImportPQKey: x}
+}
+
+func (x *StorePQTrees) asField() isCommand_Body {
+	return &Command_StorePQTrees{StorePQTrees: x}
+}
+
+func (x *IssuePQRequests) asField() isCommand_Body {
+	return &Command_IssuePQRequests{IssuePQRequests: x}
+}
+
+func (x *ObservePQRequests) asField() isCommand_Body {
+	return &Command_ObservePQRequests{ObservePQRequests: x}
+}

@@ -1352,6 +1352,8 @@ const (
 	// A consolidation is requested as EIP-7251 defines. If the key is its own target, its validator
 	// becomes compounding.
 	StakeOperation_KIND_CONSOLIDATION StakeOperation_Kind = 4
+	// A request of EIP-8483. Only IssuePQRequests plans one.
+	StakeOperation_KIND_PQ_REQUEST StakeOperation_Kind = 5
 )
 
 // Enum value maps for StakeOperation_Kind.
@@ -1362,6 +1364,7 @@ var (
 		2: "KIND_WITHDRAWAL",
 		3: "KIND_EXIT",
 		4: "KIND_CONSOLIDATION",
+		5: "KIND_PQ_REQUEST",
 	}
 	StakeOperation_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED":   0,
@@ -1369,6 +1372,7 @@ var (
 		"KIND_WITHDRAWAL":    2,
 		"KIND_EXIT":          3,
 		"KIND_CONSOLIDATION": 4,
+		"KIND_PQ_REQUEST":    5,
 	}
 )
 
@@ -1687,6 +1691,11 @@ type Command struct {
 	//	*Command_DropRejectedExit
 	//	*Command_AllowReplacements
 	//	*Command_ClearLostKeys
+	//	*Command_AssignPQKeys
+	//	*Command_ImportPQKey
+	//	*Command_StorePQTrees
+	//	*Command_IssuePQRequests
+	//	*Command_ObservePQRequests
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2500,6 +2509,51 @@ func (x *Command) GetClearLostKeys() *ClearLostKeys {
 	return nil
 }
 
+func (x *Command) GetAssignPQKeys() *AssignPQKeys {
+	if x != nil {
+		if x, ok := x.Body.(*Command_AssignPQKeys); ok {
+			return x.AssignPQKeys
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetImportPQKey() *ImportPQKey {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ImportPQKey); ok {
+			return x.ImportPQKey
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetStorePQTrees() *StorePQTrees {
+	if x != nil {
+		if x, ok := x.Body.(*Command_StorePQTrees); ok {
+			return x.StorePQTrees
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetIssuePQRequests() *IssuePQRequests {
+	if x != nil {
+		if x, ok := x.Body.(*Command_IssuePQRequests); ok {
+			return x.IssuePQRequests
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetObservePQRequests() *ObservePQRequests {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ObservePQRequests); ok {
+			return x.ObservePQRequests
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -2828,6 +2882,27 @@ type Command_ClearLostKeys struct {
 	ClearLostKeys *ClearLostKeys `protobuf:"bytes,285,opt,name=clear_lost_keys,json=clearLostKeys,proto3,oneof"`
 }
 
+type Command_AssignPQKeys struct {
+	// With p_q, the name of each field in Go equals that of its message.
+	AssignPQKeys *AssignPQKeys `protobuf:"bytes,300,opt,name=assign_p_q_keys,json=assignPQKeys,proto3,oneof"`
+}
+
+type Command_ImportPQKey struct {
+	ImportPQKey *ImportPQKey `protobuf:"bytes,301,opt,name=import_p_q_key,json=importPQKey,proto3,oneof"`
+}
+
+type Command_StorePQTrees struct {
+	StorePQTrees *StorePQTrees `protobuf:"bytes,302,opt,name=store_p_q_trees,json=storePQTrees,proto3,oneof"`
+}
+
+type Command_IssuePQRequests struct {
+	IssuePQRequests *IssuePQRequests `protobuf:"bytes,303,opt,name=issue_p_q_requests,json=issuePQRequests,proto3,oneof"`
+}
+
+type Command_ObservePQRequests struct {
+	ObservePQRequests *ObservePQRequests `protobuf:"bytes,304,opt,name=observe_p_q_requests,json=observePQRequests,proto3,oneof"`
+}
+
 func (*Command_BeginSession) isCommand_Body() {}
 
 func (*Command_Tick) isCommand_Body() {}
@@ -2989,6 +3064,16 @@ func (*Command_DropRejectedExit) isCommand_Body() {}
 func (*Command_AllowReplacements) isCommand_Body() {}
 
 func (*Command_ClearLostKeys) isCommand_Body() {}
+
+func (*Command_AssignPQKeys) isCommand_Body() {}
+
+func (*Command_ImportPQKey) isCommand_Body() {}
+
+func (*Command_StorePQTrees) isCommand_Body() {}
+
+func (*Command_IssuePQRequests) isCommand_Body() {}
+
+func (*Command_ObservePQRequests) isCommand_Body() {}
 
 // AllowExits counts and records voluntary exits before they are signed. If one exit is refused, all
 // are.
@@ -8321,6 +8406,9 @@ type Record struct {
 	//	*Record_UndoneImport
 	//	*Record_LostKeys
 	//	*Record_ReturnWindow
+	//	*Record_PqKey
+	//	*Record_PqValidator
+	//	*Record_PqChain
 	Record        isRecord_Record `protobuf_oneof:"record"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -8678,6 +8766,33 @@ func (x *Record) GetReturnWindow() *ReturnWindow {
 	return nil
 }
 
+func (x *Record) GetPqKey() *PQKey {
+	if x != nil {
+		if x, ok := x.Record.(*Record_PqKey); ok {
+			return x.PqKey
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetPqValidator() *PQValidator {
+	if x != nil {
+		if x, ok := x.Record.(*Record_PqValidator); ok {
+			return x.PqValidator
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetPqChain() *PQChain {
+	if x != nil {
+		if x, ok := x.Record.(*Record_PqChain); ok {
+			return x.PqChain
+		}
+	}
+	return nil
+}
+
 type isRecord_Record interface {
 	isRecord_Record()
 }
@@ -8822,6 +8937,18 @@ type Record_ReturnWindow struct {
 	ReturnWindow *ReturnWindow `protobuf:"bytes,98,opt,name=return_window,json=returnWindow,proto3,oneof"`
 }
 
+type Record_PqKey struct {
+	PqKey *PQKey `protobuf:"bytes,100,opt,name=pq_key,json=pqKey,proto3,oneof"`
+}
+
+type Record_PqValidator struct {
+	PqValidator *PQValidator `protobuf:"bytes,101,opt,name=pq_validator,json=pqValidator,proto3,oneof"`
+}
+
+type Record_PqChain struct {
+	PqChain *PQChain `protobuf:"bytes,102,opt,name=pq_chain,json=pqChain,proto3,oneof"`
+}
+
 func (*Record_Header) isRecord_Record() {}
 
 func (*Record_Meta) isRecord_Record() {}
@@ -8891,6 +9018,12 @@ func (*Record_UndoneImport) isRecord_Record() {}
 func (*Record_LostKeys) isRecord_Record() {}
 
 func (*Record_ReturnWindow) isRecord_Record() {}
+
+func (*Record_PqKey) isRecord_Record() {}
+
+func (*Record_PqValidator) isRecord_Record() {}
+
+func (*Record_PqChain) isRecord_Record() {}
 
 type Header struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -14548,7 +14681,10 @@ type StakeOperation struct {
 	Pubkey []byte                 `protobuf:"bytes,2,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
 	Target []byte                 `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
 	// The amount of a top-up or withdrawal.
-	AmountGwei    uint64 `protobuf:"varint,4,opt,name=amount_gwei,json=amountGwei,proto3" json:"amount_gwei,omitempty"`
+	AmountGwei uint64 `protobuf:"varint,4,opt,name=amount_gwei,json=amountGwei,proto3" json:"amount_gwei,omitempty"`
+	// A request of EIP-8483, and the contract that takes it.
+	PqRequest     *PQRequest `protobuf:"bytes,5,opt,name=pq_request,json=pqRequest,proto3" json:"pq_request,omitempty"`
+	Contract      []byte     `protobuf:"bytes,6,opt,name=contract,proto3" json:"contract,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14609,6 +14745,20 @@ func (x *StakeOperation) GetAmountGwei() uint64 {
 		return x.AmountGwei
 	}
 	return 0
+}
+
+func (x *StakeOperation) GetPqRequest() *PQRequest {
+	if x != nil {
+		return x.PqRequest
+	}
+	return nil
+}
+
+func (x *StakeOperation) GetContract() []byte {
+	if x != nil {
+		return x.Contract
+	}
+	return nil
 }
 
 // PlanStakeChange adds a StakeChange. Repeating it changes nothing.
@@ -18509,6 +18659,1132 @@ func (x *DiscloseKubeconfig) GetReferences() []string {
 	return nil
 }
 
+// PQKey is a validator's leanXMSS key with its VRF. The row is never deleted, because its leaves
+// must stay used.
+type PQKey struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The first 20 bytes of the public key, which need no tree. They identify the row.
+	Parameter []byte `protobuf:"bytes,1,opt,name=parameter,proto3" json:"parameter,omitempty"`
+	// The BLS public key of its validator.
+	// Invariant: it never changes, and the validator has at most one key that is not replaced.
+	Pubkey []byte `protobuf:"bytes,2,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
+	// The version of the signature scheme. 1 is leanXMSS as drafted in January 2027.
+	Scheme  uint32 `protobuf:"varint,3,opt,name=scheme,proto3" json:"scheme,omitempty"`
+	ChainId uint64 `protobuf:"varint,4,opt,name=chain_id,json=chainId,proto3" json:"chain_id,omitempty"`
+	// The key has 2^log_leaves leaves, and covers 2^log_slots slots.
+	LogLeaves uint32 `protobuf:"varint,5,opt,name=log_leaves,json=logLeaves,proto3" json:"log_leaves,omitempty"`
+	LogSlots  uint32 `protobuf:"varint,6,opt,name=log_slots,json=logSlots,proto3" json:"log_slots,omitempty"`
+	// Where the key is derived from the cluster's seed. It is absent in an imported key.
+	Account *PQAccount `protobuf:"bytes,7,opt,name=account,proto3" json:"account,omitempty"`
+	// The ciphertext of an imported key's account seed. It is empty once that seed is erased, or if a
+	// restore has lost it.
+	Sealed []byte `protobuf:"bytes,8,opt,name=sealed,proto3" json:"sealed,omitempty"`
+	// The leaves that may have signed, in ascending ranges that do not touch.
+	// Invariant: they only grow, and include proof_leaf.
+	UsedLeaves []*LeafRange `protobuf:"bytes,9,rep,name=used_leaves,json=usedLeaves,proto3" json:"used_leaves,omitempty"`
+	// The leaf of the proof of possession. It is chosen before the proof is signed.
+	ProofLeaf uint32 `protobuf:"varint,10,opt,name=proof_leaf,json=proofLeaf,proto3" json:"proof_leaf,omitempty"`
+	// It is absent until the leader has checked the caches.
+	Trees *PQTrees `protobuf:"bytes,11,opt,name=trees,proto3" json:"trees,omitempty"`
+	// A request with this key has left the cluster.
+	Requested bool `protobuf:"varint,12,opt,name=requested,proto3" json:"requested,omitempty"`
+	// The validator has another key now.
+	Replaced      bool `protobuf:"varint,13,opt,name=replaced,proto3" json:"replaced,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PQKey) Reset() {
+	*x = PQKey{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[186]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PQKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PQKey) ProtoMessage() {}
+
+func (x *PQKey) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[186]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PQKey.ProtoReflect.Descriptor instead.
+func (*PQKey) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{186}
+}
+
+func (x *PQKey) GetParameter() []byte {
+	if x != nil {
+		return x.Parameter
+	}
+	return nil
+}
+
+func (x *PQKey) GetPubkey() []byte {
+	if x != nil {
+		return x.Pubkey
+	}
+	return nil
+}
+
+func (x *PQKey) GetScheme() uint32 {
+	if x != nil {
+		return x.Scheme
+	}
+	return 0
+}
+
+func (x *PQKey) GetChainId() uint64 {
+	if x != nil {
+		return x.ChainId
+	}
+	return 0
+}
+
+func (x *PQKey) GetLogLeaves() uint32 {
+	if x != nil {
+		return x.LogLeaves
+	}
+	return 0
+}
+
+func (x *PQKey) GetLogSlots() uint32 {
+	if x != nil {
+		return x.LogSlots
+	}
+	return 0
+}
+
+func (x *PQKey) GetAccount() *PQAccount {
+	if x != nil {
+		return x.Account
+	}
+	return nil
+}
+
+func (x *PQKey) GetSealed() []byte {
+	if x != nil {
+		return x.Sealed
+	}
+	return nil
+}
+
+func (x *PQKey) GetUsedLeaves() []*LeafRange {
+	if x != nil {
+		return x.UsedLeaves
+	}
+	return nil
+}
+
+func (x *PQKey) GetProofLeaf() uint32 {
+	if x != nil {
+		return x.ProofLeaf
+	}
+	return 0
+}
+
+func (x *PQKey) GetTrees() *PQTrees {
+	if x != nil {
+		return x.Trees
+	}
+	return nil
+}
+
+func (x *PQKey) GetRequested() bool {
+	if x != nil {
+		return x.Requested
+	}
+	return false
+}
+
+func (x *PQKey) GetReplaced() bool {
+	if x != nil {
+		return x.Replaced
+	}
+	return false
+}
+
+// PQAccount is the part of an ERC-8517 path that follows the chain ID and the role.
+type PQAccount struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PQAccount) Reset() {
+	*x = PQAccount{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[187]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PQAccount) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PQAccount) ProtoMessage() {}
+
+func (x *PQAccount) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[187]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PQAccount.ProtoReflect.Descriptor instead.
+func (*PQAccount) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{187}
+}
+
+func (x *PQAccount) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *PQAccount) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+// LeafRange has the leaves from first to last, with both.
+type LeafRange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	First         uint32                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
+	Last          uint32                 `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LeafRange) Reset() {
+	*x = LeafRange{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[188]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LeafRange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LeafRange) ProtoMessage() {}
+
+func (x *LeafRange) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[188]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LeafRange.ProtoReflect.Descriptor instead.
+func (*LeafRange) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{188}
+}
+
+func (x *LeafRange) GetFirst() uint32 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *LeafRange) GetLast() uint32 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
+// PQTrees is what building a key yields. The caches themselves are files of each member.
+type PQTrees struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The whole public key of 40 bytes.
+	PublicKey       []byte `protobuf:"bytes,1,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
+	VrfRoot         []byte `protobuf:"bytes,2,opt,name=vrf_root,json=vrfRoot,proto3" json:"vrf_root,omitempty"`
+	XmssCacheSha256 []byte `protobuf:"bytes,3,opt,name=xmss_cache_sha256,json=xmssCacheSha256,proto3" json:"xmss_cache_sha256,omitempty"`
+	VrfCacheSha256  []byte `protobuf:"bytes,4,opt,name=vrf_cache_sha256,json=vrfCacheSha256,proto3" json:"vrf_cache_sha256,omitempty"`
+	// The proof of possession (EIP-8483).
+	Proof         []byte `protobuf:"bytes,5,opt,name=proof,proto3" json:"proof,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PQTrees) Reset() {
+	*x = PQTrees{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[189]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PQTrees) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PQTrees) ProtoMessage() {}
+
+func (x *PQTrees) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[189]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PQTrees.ProtoReflect.Descriptor instead.
+func (*PQTrees) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{189}
+}
+
+func (x *PQTrees) GetPublicKey() []byte {
+	if x != nil {
+		return x.PublicKey
+	}
+	return nil
+}
+
+func (x *PQTrees) GetVrfRoot() []byte {
+	if x != nil {
+		return x.VrfRoot
+	}
+	return nil
+}
+
+func (x *PQTrees) GetXmssCacheSha256() []byte {
+	if x != nil {
+		return x.XmssCacheSha256
+	}
+	return nil
+}
+
+func (x *PQTrees) GetVrfCacheSha256() []byte {
+	if x != nil {
+		return x.VrfCacheSha256
+	}
+	return nil
+}
+
+func (x *PQTrees) GetProof() []byte {
+	if x != nil {
+		return x.Proof
+	}
+	return nil
+}
+
+// PQRequest is what EIP-8483 lets a validator's withdrawal address ask for: either a key, or a
+// consolidation at the Izar fork.
+type PQRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	PublicKey []byte                 `protobuf:"bytes,1,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
+	VrfRoot   []byte                 `protobuf:"bytes,2,opt,name=vrf_root,json=vrfRoot,proto3" json:"vrf_root,omitempty"`
+	// In whole ETH, or 0 for the default.
+	SweepThreshold uint32 `protobuf:"varint,3,opt,name=sweep_threshold,json=sweepThreshold,proto3" json:"sweep_threshold,omitempty"`
+	// The BLS public key of the validator that gets the stake. If it is set, no other field is.
+	Target        []byte `protobuf:"bytes,4,opt,name=target,proto3" json:"target,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PQRequest) Reset() {
+	*x = PQRequest{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[190]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PQRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PQRequest) ProtoMessage() {}
+
+func (x *PQRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[190]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PQRequest.ProtoReflect.Descriptor instead.
+func (*PQRequest) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{190}
+}
+
+func (x *PQRequest) GetPublicKey() []byte {
+	if x != nil {
+		return x.PublicKey
+	}
+	return nil
+}
+
+func (x *PQRequest) GetVrfRoot() []byte {
+	if x != nil {
+		return x.VrfRoot
+	}
+	return nil
+}
+
+func (x *PQRequest) GetSweepThreshold() uint32 {
+	if x != nil {
+		return x.SweepThreshold
+	}
+	return 0
+}
+
+func (x *PQRequest) GetTarget() []byte {
+	if x != nil {
+		return x.Target
+	}
+	return nil
+}
+
+// PQValidator has the requests of one validator. That is one of the cluster's, or the target of
+// such a validator's consolidation.
+type PQValidator struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Pubkey []byte                 `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
+	// The last request that has left the cluster.
+	Issued *IssuedPQRequest `protobuf:"bytes,2,opt,name=issued,proto3" json:"issued,omitempty"`
+	// The last request in the contract's logs that came from the withdrawal address.
+	Sent *SentPQRequest `protobuf:"bytes,3,opt,name=sent,proto3" json:"sent,omitempty"`
+	// What the finalized beacon state has.
+	Registered *PQRequest `protobuf:"bytes,4,opt,name=registered,proto3" json:"registered,omitempty"`
+	// What the beacon chain shows about a validator that is the target of a consolidation.
+	AsTarget      *PQTarget `protobuf:"bytes,5,opt,name=as_target,json=asTarget,proto3" json:"as_target,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PQValidator) Reset() {
+	*x = PQValidator{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[191]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PQValidator) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PQValidator) ProtoMessage() {}
+
+func (x *PQValidator) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[191]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PQValidator.ProtoReflect.Descriptor instead.
+func (*PQValidator) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{191}
+}
+
+func (x *PQValidator) GetPubkey() []byte {
+	if x != nil {
+		return x.Pubkey
+	}
+	return nil
+}
+
+func (x *PQValidator) GetIssued() *IssuedPQRequest {
+	if x != nil {
+		return x.Issued
+	}
+	return nil
+}
+
+func (x *PQValidator) GetSent() *SentPQRequest {
+	if x != nil {
+		return x.Sent
+	}
+	return nil
+}
+
+func (x *PQValidator) GetRegistered() *PQRequest {
+	if x != nil {
+		return x.Registered
+	}
+	return nil
+}
+
+func (x *PQValidator) GetAsTarget() *PQTarget {
+	if x != nil {
+		return x.AsTarget
+	}
+	return nil
+}
+
+type IssuedPQRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Request *PQRequest             `protobuf:"bytes,1,opt,name=request,proto3" json:"request,omitempty"`
+	WallMs  int64                  `protobuf:"varint,2,opt,name=wall_ms,json=wallMs,proto3" json:"wall_ms,omitempty"`
+	// The ID of the StakeChange that sends it. It is empty if the request was written to a file.
+	StakeChange   string `protobuf:"bytes,3,opt,name=stake_change,json=stakeChange,proto3" json:"stake_change,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IssuedPQRequest) Reset() {
+	*x = IssuedPQRequest{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[192]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IssuedPQRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IssuedPQRequest) ProtoMessage() {}
+
+func (x *IssuedPQRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[192]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IssuedPQRequest.ProtoReflect.Descriptor instead.
+func (*IssuedPQRequest) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{192}
+}
+
+func (x *IssuedPQRequest) GetRequest() *PQRequest {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+func (x *IssuedPQRequest) GetWallMs() int64 {
+	if x != nil {
+		return x.WallMs
+	}
+	return 0
+}
+
+func (x *IssuedPQRequest) GetStakeChange() string {
+	if x != nil {
+		return x.StakeChange
+	}
+	return ""
+}
+
+type SentPQRequest struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Request     *PQRequest             `protobuf:"bytes,1,opt,name=request,proto3" json:"request,omitempty"`
+	Contract    []byte                 `protobuf:"bytes,2,opt,name=contract,proto3" json:"contract,omitempty"`
+	BlockNumber uint64                 `protobuf:"varint,3,opt,name=block_number,json=blockNumber,proto3" json:"block_number,omitempty"`
+	TxHash      []byte                 `protobuf:"bytes,4,opt,name=tx_hash,json=txHash,proto3" json:"tx_hash,omitempty"`
+	// The block is finalized.
+	Final bool `protobuf:"varint,5,opt,name=final,proto3" json:"final,omitempty"`
+	// Why the request has had no effect, and never will. It is empty while that is not known.
+	Ignored       string `protobuf:"bytes,6,opt,name=ignored,proto3" json:"ignored,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SentPQRequest) Reset() {
+	*x = SentPQRequest{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[193]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SentPQRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SentPQRequest) ProtoMessage() {}
+
+func (x *SentPQRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[193]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SentPQRequest.ProtoReflect.Descriptor instead.
+func (*SentPQRequest) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{193}
+}
+
+func (x *SentPQRequest) GetRequest() *PQRequest {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+func (x *SentPQRequest) GetContract() []byte {
+	if x != nil {
+		return x.Contract
+	}
+	return nil
+}
+
+func (x *SentPQRequest) GetBlockNumber() uint64 {
+	if x != nil {
+		return x.BlockNumber
+	}
+	return 0
+}
+
+func (x *SentPQRequest) GetTxHash() []byte {
+	if x != nil {
+		return x.TxHash
+	}
+	return nil
+}
+
+func (x *SentPQRequest) GetFinal() bool {
+	if x != nil {
+		return x.Final
+	}
+	return false
+}
+
+func (x *SentPQRequest) GetIgnored() string {
+	if x != nil {
+		return x.Ignored
+	}
+	return ""
+}
+
+type PQTarget struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The withdrawal address, or nothing if the validator has BLS credentials.
+	Owner []byte `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
+	// The validator is unknown, slashed, or has an exit epoch.
+	Ended                bool   `protobuf:"varint,2,opt,name=ended,proto3" json:"ended,omitempty"`
+	EffectiveBalanceGwei uint64 `protobuf:"varint,3,opt,name=effective_balance_gwei,json=effectiveBalanceGwei,proto3" json:"effective_balance_gwei,omitempty"`
+	Compounding          bool   `protobuf:"varint,4,opt,name=compounding,proto3" json:"compounding,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
+}
+
+func (x *PQTarget) Reset() {
+	*x = PQTarget{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[194]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PQTarget) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PQTarget) ProtoMessage() {}
+
+func (x *PQTarget) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[194]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PQTarget.ProtoReflect.Descriptor instead.
+func (*PQTarget) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{194}
+}
+
+func (x *PQTarget) GetOwner() []byte {
+	if x != nil {
+		return x.Owner
+	}
+	return nil
+}
+
+func (x *PQTarget) GetEnded() bool {
+	if x != nil {
+		return x.Ended
+	}
+	return false
+}
+
+func (x *PQTarget) GetEffectiveBalanceGwei() uint64 {
+	if x != nil {
+		return x.EffectiveBalanceGwei
+	}
+	return 0
+}
+
+func (x *PQTarget) GetCompounding() bool {
+	if x != nil {
+		return x.Compounding
+	}
+	return false
+}
+
+// PQChain says how far the leader has read the chain. A restore drops it, so that all is read again.
+type PQChain struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The address of the registration contract.
+	Contract []byte `protobuf:"bytes,1,opt,name=contract,proto3" json:"contract,omitempty"`
+	// The logs of all blocks up to this one are in the rows of PQValidator. Those after final_block
+	// can still change.
+	LogsBlock  uint64 `protobuf:"varint,2,opt,name=logs_block,json=logsBlock,proto3" json:"logs_block,omitempty"`
+	FinalBlock uint64 `protobuf:"varint,3,opt,name=final_block,json=finalBlock,proto3" json:"final_block,omitempty"`
+	// The slot of the last finalized beacon state that was read, and when that was.
+	StateSlot     uint64 `protobuf:"varint,4,opt,name=state_slot,json=stateSlot,proto3" json:"state_slot,omitempty"`
+	StateWallMs   int64  `protobuf:"varint,5,opt,name=state_wall_ms,json=stateWallMs,proto3" json:"state_wall_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PQChain) Reset() {
+	*x = PQChain{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[195]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PQChain) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PQChain) ProtoMessage() {}
+
+func (x *PQChain) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[195]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PQChain.ProtoReflect.Descriptor instead.
+func (*PQChain) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{195}
+}
+
+func (x *PQChain) GetContract() []byte {
+	if x != nil {
+		return x.Contract
+	}
+	return nil
+}
+
+func (x *PQChain) GetLogsBlock() uint64 {
+	if x != nil {
+		return x.LogsBlock
+	}
+	return 0
+}
+
+func (x *PQChain) GetFinalBlock() uint64 {
+	if x != nil {
+		return x.FinalBlock
+	}
+	return 0
+}
+
+func (x *PQChain) GetStateSlot() uint64 {
+	if x != nil {
+		return x.StateSlot
+	}
+	return 0
+}
+
+func (x *PQChain) GetStateWallMs() int64 {
+	if x != nil {
+		return x.StateWallMs
+	}
+	return 0
+}
+
+// AssignPQKeys gives validators their accounts, and records that the caller is about to get the
+// account seeds. The keys have neither trees nor leaves.
+type AssignPQKeys struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Keys          []*PQKey               `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AssignPQKeys) Reset() {
+	*x = AssignPQKeys{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[196]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AssignPQKeys) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AssignPQKeys) ProtoMessage() {}
+
+func (x *AssignPQKeys) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[196]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AssignPQKeys.ProtoReflect.Descriptor instead.
+func (*AssignPQKeys) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{196}
+}
+
+func (x *AssignPQKeys) GetKeys() []*PQKey {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+// ImportPQKey stores a key that was built elsewhere, or adds used leaves to a known one. The key has
+// no trees yet.
+type ImportPQKey struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Key   *PQKey                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// The caller has a valid proof at key.proof_leaf. Otherwise the state machine chooses that leaf.
+	HasProof      bool `protobuf:"varint,2,opt,name=has_proof,json=hasProof,proto3" json:"has_proof,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportPQKey) Reset() {
+	*x = ImportPQKey{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[197]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportPQKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportPQKey) ProtoMessage() {}
+
+func (x *ImportPQKey) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[197]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportPQKey.ProtoReflect.Descriptor instead.
+func (*ImportPQKey) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{197}
+}
+
+func (x *ImportPQKey) GetKey() *PQKey {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *ImportPQKey) GetHasProof() bool {
+	if x != nil {
+		return x.HasProof
+	}
+	return false
+}
+
+// StorePQTrees completes a key whose caches and proof the leader has checked.
+type StorePQTrees struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Trees         *PQTrees               `protobuf:"bytes,1,opt,name=trees,proto3" json:"trees,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StorePQTrees) Reset() {
+	*x = StorePQTrees{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[198]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StorePQTrees) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StorePQTrees) ProtoMessage() {}
+
+func (x *StorePQTrees) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[198]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StorePQTrees.ProtoReflect.Descriptor instead.
+func (*StorePQTrees) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{198}
+}
+
+func (x *StorePQTrees) GetTrees() *PQTrees {
+	if x != nil {
+		return x.Trees
+	}
+	return nil
+}
+
+// IssuePQRequests records requests before they leave the cluster. It takes all of them or none.
+type IssuePQRequests struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Each target precedes its sources.
+	Orders []*PQOrder `protobuf:"bytes,1,rep,name=orders,proto3" json:"orders,omitempty"`
+	// The operator allows a request to replace another that counts or is on its way.
+	Replace bool `protobuf:"varint,2,opt,name=replace,proto3" json:"replace,omitempty"`
+	// If these are set, the funding account sends the requests. Otherwise the caller gets them.
+	ChainId       uint64 `protobuf:"varint,3,opt,name=chain_id,json=chainId,proto3" json:"chain_id,omitempty"`
+	Account       []byte `protobuf:"bytes,4,opt,name=account,proto3" json:"account,omitempty"`
+	Contract      []byte `protobuf:"bytes,5,opt,name=contract,proto3" json:"contract,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IssuePQRequests) Reset() {
+	*x = IssuePQRequests{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[199]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IssuePQRequests) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IssuePQRequests) ProtoMessage() {}
+
+func (x *IssuePQRequests) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[199]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IssuePQRequests.ProtoReflect.Descriptor instead.
+func (*IssuePQRequests) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{199}
+}
+
+func (x *IssuePQRequests) GetOrders() []*PQOrder {
+	if x != nil {
+		return x.Orders
+	}
+	return nil
+}
+
+func (x *IssuePQRequests) GetReplace() bool {
+	if x != nil {
+		return x.Replace
+	}
+	return false
+}
+
+func (x *IssuePQRequests) GetChainId() uint64 {
+	if x != nil {
+		return x.ChainId
+	}
+	return 0
+}
+
+func (x *IssuePQRequests) GetAccount() []byte {
+	if x != nil {
+		return x.Account
+	}
+	return nil
+}
+
+func (x *IssuePQRequests) GetContract() []byte {
+	if x != nil {
+		return x.Contract
+	}
+	return nil
+}
+
+type PQOrder struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Pubkey        []byte                 `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
+	Request       *PQRequest             `protobuf:"bytes,2,opt,name=request,proto3" json:"request,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PQOrder) Reset() {
+	*x = PQOrder{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[200]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PQOrder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PQOrder) ProtoMessage() {}
+
+func (x *PQOrder) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[200]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PQOrder.ProtoReflect.Descriptor instead.
+func (*PQOrder) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{200}
+}
+
+func (x *PQOrder) GetPubkey() []byte {
+	if x != nil {
+		return x.Pubkey
+	}
+	return nil
+}
+
+func (x *PQOrder) GetRequest() *PQRequest {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+// ObservePQRequests records what the chain shows.
+type ObservePQRequests struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Each replaces the fields sent, registered and as_target of its row.
+	Validators []*PQValidator `protobuf:"bytes,1,rep,name=validators,proto3" json:"validators,omitempty"`
+	// It is set in the last command of a reading.
+	Chain         *PQChain `protobuf:"bytes,2,opt,name=chain,proto3" json:"chain,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ObservePQRequests) Reset() {
+	*x = ObservePQRequests{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[201]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ObservePQRequests) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ObservePQRequests) ProtoMessage() {}
+
+func (x *ObservePQRequests) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[201]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ObservePQRequests.ProtoReflect.Descriptor instead.
+func (*ObservePQRequests) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{201}
+}
+
+func (x *ObservePQRequests) GetValidators() []*PQValidator {
+	if x != nil {
+		return x.Validators
+	}
+	return nil
+}
+
+func (x *ObservePQRequests) GetChain() *PQChain {
+	if x != nil {
+		return x.Chain
+	}
+	return nil
+}
+
 type AllowExits_Exit struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Pubkey []byte                 `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
@@ -18524,7 +19800,7 @@ type AllowExits_Exit struct {
 
 func (x *AllowExits_Exit) Reset() {
 	*x = AllowExits_Exit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[186]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18536,7 +19812,7 @@ func (x *AllowExits_Exit) String() string {
 func (*AllowExits_Exit) ProtoMessage() {}
 
 func (x *AllowExits_Exit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[186]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18594,7 +19870,7 @@ type ObserveActivity_Finding struct {
 
 func (x *ObserveActivity_Finding) Reset() {
 	*x = ObserveActivity_Finding{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[187]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18606,7 +19882,7 @@ func (x *ObserveActivity_Finding) String() string {
 func (*ObserveActivity_Finding) ProtoMessage() {}
 
 func (x *ObserveActivity_Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[187]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18713,7 +19989,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
 	"\x13fsm/fsmpb/fsm.proto\x12\x11keysteward.fsm.v1\x1a google/protobuf/descriptor.proto\"?\n" +
 	"\x05Batch\x126\n" +
-	"\bcommands\x18\x01 \x03(\v2\x1a.keysteward.fsm.v1.CommandR\bcommands\"\x9c0\n" +
+	"\bcommands\x18\x01 \x03(\v2\x1a.keysteward.fsm.v1.CommandR\bcommands\"\xa83\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x04R\asession\x121\n" +
@@ -18819,7 +20095,12 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"allowExits\x12T\n" +
 	"\x12drop_rejected_exit\x18\xe7\x01 \x01(\v2#.keysteward.fsm.v1.DropRejectedExitH\x00R\x10dropRejectedExit\x12V\n" +
 	"\x12allow_replacements\x18\xf0\x01 \x01(\v2$.keysteward.fsm.v1.AllowReplacementsH\x00R\x11allowReplacements\x12K\n" +
-	"\x0fclear_lost_keys\x18\x9d\x02 \x01(\v2 .keysteward.fsm.v1.ClearLostKeysH\x00R\rclearLostKeysB\x06\n" +
+	"\x0fclear_lost_keys\x18\x9d\x02 \x01(\v2 .keysteward.fsm.v1.ClearLostKeysH\x00R\rclearLostKeys\x12I\n" +
+	"\x0fassign_p_q_keys\x18\xac\x02 \x01(\v2\x1f.keysteward.fsm.v1.AssignPQKeysH\x00R\fassignPQKeys\x12F\n" +
+	"\x0eimport_p_q_key\x18\xad\x02 \x01(\v2\x1e.keysteward.fsm.v1.ImportPQKeyH\x00R\vimportPQKey\x12I\n" +
+	"\x0fstore_p_q_trees\x18\xae\x02 \x01(\v2\x1f.keysteward.fsm.v1.StorePQTreesH\x00R\fstorePQTrees\x12R\n" +
+	"\x12issue_p_q_requests\x18\xaf\x02 \x01(\v2\".keysteward.fsm.v1.IssuePQRequestsH\x00R\x0fissuePQRequests\x12X\n" +
+	"\x14observe_p_q_requests\x18\xb0\x02 \x01(\v2$.keysteward.fsm.v1.ObservePQRequestsH\x00R\x11observePQRequestsB\x06\n" +
 	"\x04body\"\x85\x02\n" +
 	"\n" +
 	"AllowExits\x128\n" +
@@ -19259,7 +20540,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"next_nonce\x18\x03 \x01(\x04R\tnextNonce\x12!\n" +
 	"\fblock_number\x18\x04 \x01(\x04R\vblockNumber\"?\n" +
 	"\bSeeFinal\x123\n" +
-	"\x05block\x18\x01 \x01(\v2\x1d.keysteward.fsm.v1.FinalBlockR\x05block\"\xef\x10\n" +
+	"\x05block\x18\x01 \x01(\v2\x1d.keysteward.fsm.v1.FinalBlockR\x05block\"\xa0\x12\n" +
 	"\x06Record\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x19.keysteward.fsm.v1.HeaderH\x00R\x06header\x12-\n" +
 	"\x04meta\x18\x02 \x01(\v2\x17.keysteward.fsm.v1.MetaH\x00R\x04meta\x123\n" +
@@ -19302,7 +20583,10 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\aerasure\x18Y \x01(\v2\x1a.keysteward.fsm.v1.ErasureH\x00R\aerasure\x12G\n" +
 	"\rundone_import\x18\x90\x01 \x01(\v2\x1f.keysteward.fsm.v1.UndoneImportH\x00R\fundoneImport\x12:\n" +
 	"\tlost_keys\x18_ \x01(\v2\x1b.keysteward.fsm.v1.LostKeysH\x00R\blostKeys\x12F\n" +
-	"\rreturn_window\x18b \x01(\v2\x1f.keysteward.fsm.v1.ReturnWindowH\x00R\freturnWindowB\b\n" +
+	"\rreturn_window\x18b \x01(\v2\x1f.keysteward.fsm.v1.ReturnWindowH\x00R\freturnWindow\x121\n" +
+	"\x06pq_key\x18d \x01(\v2\x18.keysteward.fsm.v1.PQKeyH\x00R\x05pqKey\x12C\n" +
+	"\fpq_validator\x18e \x01(\v2\x1e.keysteward.fsm.v1.PQValidatorH\x00R\vpqValidator\x127\n" +
+	"\bpq_chain\x18f \x01(\v2\x1a.keysteward.fsm.v1.PQChainH\x00R\apqChainB\b\n" +
 	"\x06record\" \n" +
 	"\x06Header\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\";\n" +
@@ -19865,19 +21149,23 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x12PendingWithdrawals\x12\x12\n" +
 	"\x04gwei\x18\x01 \x01(\x04R\x04gwei\x12\x1d\n" +
 	"\n" +
-	"last_epoch\x18\x02 \x01(\x04R\tlastEpoch\"\x88\x02\n" +
+	"last_epoch\x18\x02 \x01(\x04R\tlastEpoch\"\x89\x03\n" +
 	"\x0eStakeOperation\x12:\n" +
 	"\x04kind\x18\x01 \x01(\x0e2&.keysteward.fsm.v1.StakeOperation.KindR\x04kind\x12\x16\n" +
 	"\x06pubkey\x18\x02 \x01(\fR\x06pubkey\x12\x16\n" +
 	"\x06target\x18\x03 \x01(\fR\x06target\x12\x1f\n" +
 	"\vamount_gwei\x18\x04 \x01(\x04R\n" +
-	"amountGwei\"i\n" +
+	"amountGwei\x12A\n" +
+	"\n" +
+	"pq_request\x18\x05 \x01(\v2\x1c.keysteward.fsm.v1.PQRequestB\x04\x80\xb5\x18\x0fR\tpqRequest\x12 \n" +
+	"\bcontract\x18\x06 \x01(\fB\x04\x80\xb5\x18\x0fR\bcontract\"\x84\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vKIND_TOP_UP\x10\x01\x12\x13\n" +
 	"\x0fKIND_WITHDRAWAL\x10\x02\x12\r\n" +
 	"\tKIND_EXIT\x10\x03\x12\x16\n" +
-	"\x12KIND_CONSOLIDATION\x10\x04\"\xab\x02\n" +
+	"\x12KIND_CONSOLIDATION\x10\x04\x12\x19\n" +
+	"\x0fKIND_PQ_REQUEST\x10\x05\x1a\x04\x80\xb5\x18\x0f\"\xab\x02\n" +
 	"\x0fPlanStakeChange\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12?\n" +
 	"\toperation\x18\x02 \x01(\v2!.keysteward.fsm.v1.StakeOperationR\toperation\x12\x19\n" +
@@ -20288,7 +21576,100 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"generation\x12\x1e\n" +
 	"\n" +
 	"references\x18\x04 \x03(\tR\n" +
-	"references*\xba\x01\n" +
+	"references\"\x94\x04\n" +
+	"\x05PQKey\x12\"\n" +
+	"\tparameter\x18\x01 \x01(\fB\x04\x80\xb5\x18\x0fR\tparameter\x12\x1c\n" +
+	"\x06pubkey\x18\x02 \x01(\fB\x04\x80\xb5\x18\x0fR\x06pubkey\x12\x1c\n" +
+	"\x06scheme\x18\x03 \x01(\rB\x04\x80\xb5\x18\x0fR\x06scheme\x12\x1f\n" +
+	"\bchain_id\x18\x04 \x01(\x04B\x04\x80\xb5\x18\x0fR\achainId\x12#\n" +
+	"\n" +
+	"log_leaves\x18\x05 \x01(\rB\x04\x80\xb5\x18\x0fR\tlogLeaves\x12!\n" +
+	"\tlog_slots\x18\x06 \x01(\rB\x04\x80\xb5\x18\x0fR\blogSlots\x12<\n" +
+	"\aaccount\x18\a \x01(\v2\x1c.keysteward.fsm.v1.PQAccountB\x04\x80\xb5\x18\x0fR\aaccount\x12\x1c\n" +
+	"\x06sealed\x18\b \x01(\fB\x04\x80\xb5\x18\x0fR\x06sealed\x12C\n" +
+	"\vused_leaves\x18\t \x03(\v2\x1c.keysteward.fsm.v1.LeafRangeB\x04\x80\xb5\x18\x0fR\n" +
+	"usedLeaves\x12#\n" +
+	"\n" +
+	"proof_leaf\x18\n" +
+	" \x01(\rB\x04\x80\xb5\x18\x0fR\tproofLeaf\x126\n" +
+	"\x05trees\x18\v \x01(\v2\x1a.keysteward.fsm.v1.PQTreesB\x04\x80\xb5\x18\x0fR\x05trees\x12\"\n" +
+	"\trequested\x18\f \x01(\bB\x04\x80\xb5\x18\x0fR\trequested\x12 \n" +
+	"\breplaced\x18\r \x01(\bB\x04\x80\xb5\x18\x0fR\breplaced\"O\n" +
+	"\tPQAccount\x12\x1c\n" +
+	"\x06number\x18\x01 \x01(\x04B\x04\x80\xb5\x18\x0fR\x06number\x12$\n" +
+	"\n" +
+	"generation\x18\x02 \x01(\x04B\x04\x80\xb5\x18\x0fR\n" +
+	"generation\"A\n" +
+	"\tLeafRange\x12\x1a\n" +
+	"\x05first\x18\x01 \x01(\rB\x04\x80\xb5\x18\x0fR\x05first\x12\x18\n" +
+	"\x04last\x18\x02 \x01(\rB\x04\x80\xb5\x18\x0fR\x04last\"\xcd\x01\n" +
+	"\aPQTrees\x12#\n" +
+	"\n" +
+	"public_key\x18\x01 \x01(\fB\x04\x80\xb5\x18\x0fR\tpublicKey\x12\x1f\n" +
+	"\bvrf_root\x18\x02 \x01(\fB\x04\x80\xb5\x18\x0fR\avrfRoot\x120\n" +
+	"\x11xmss_cache_sha256\x18\x03 \x01(\fB\x04\x80\xb5\x18\x0fR\x0fxmssCacheSha256\x12.\n" +
+	"\x10vrf_cache_sha256\x18\x04 \x01(\fB\x04\x80\xb5\x18\x0fR\x0evrfCacheSha256\x12\x1a\n" +
+	"\x05proof\x18\x05 \x01(\fB\x04\x80\xb5\x18\x0fR\x05proof\"\x9e\x01\n" +
+	"\tPQRequest\x12#\n" +
+	"\n" +
+	"public_key\x18\x01 \x01(\fB\x04\x80\xb5\x18\x0fR\tpublicKey\x12\x1f\n" +
+	"\bvrf_root\x18\x02 \x01(\fB\x04\x80\xb5\x18\x0fR\avrfRoot\x12-\n" +
+	"\x0fsweep_threshold\x18\x03 \x01(\rB\x04\x80\xb5\x18\x0fR\x0esweepThreshold\x12\x1c\n" +
+	"\x06target\x18\x04 \x01(\fB\x04\x80\xb5\x18\x0fR\x06target\"\xad\x02\n" +
+	"\vPQValidator\x12\x1c\n" +
+	"\x06pubkey\x18\x01 \x01(\fB\x04\x80\xb5\x18\x0fR\x06pubkey\x12@\n" +
+	"\x06issued\x18\x02 \x01(\v2\".keysteward.fsm.v1.IssuedPQRequestB\x04\x80\xb5\x18\x0fR\x06issued\x12:\n" +
+	"\x04sent\x18\x03 \x01(\v2 .keysteward.fsm.v1.SentPQRequestB\x04\x80\xb5\x18\x0fR\x04sent\x12B\n" +
+	"\n" +
+	"registered\x18\x04 \x01(\v2\x1c.keysteward.fsm.v1.PQRequestB\x04\x80\xb5\x18\x0fR\n" +
+	"registered\x12>\n" +
+	"\tas_target\x18\x05 \x01(\v2\x1b.keysteward.fsm.v1.PQTargetB\x04\x80\xb5\x18\x0fR\basTarget\"\x97\x01\n" +
+	"\x0fIssuedPQRequest\x12<\n" +
+	"\arequest\x18\x01 \x01(\v2\x1c.keysteward.fsm.v1.PQRequestB\x04\x80\xb5\x18\x0fR\arequest\x12\x1d\n" +
+	"\awall_ms\x18\x02 \x01(\x03B\x04\x80\xb5\x18\x0fR\x06wallMs\x12'\n" +
+	"\fstake_change\x18\x03 \x01(\tB\x04\x80\xb5\x18\x0fR\vstakeChange\"\xf3\x01\n" +
+	"\rSentPQRequest\x12<\n" +
+	"\arequest\x18\x01 \x01(\v2\x1c.keysteward.fsm.v1.PQRequestB\x04\x80\xb5\x18\x0fR\arequest\x12 \n" +
+	"\bcontract\x18\x02 \x01(\fB\x04\x80\xb5\x18\x0fR\bcontract\x12'\n" +
+	"\fblock_number\x18\x03 \x01(\x04B\x04\x80\xb5\x18\x0fR\vblockNumber\x12\x1d\n" +
+	"\atx_hash\x18\x04 \x01(\fB\x04\x80\xb5\x18\x0fR\x06txHash\x12\x1a\n" +
+	"\x05final\x18\x05 \x01(\bB\x04\x80\xb5\x18\x0fR\x05final\x12\x1e\n" +
+	"\aignored\x18\x06 \x01(\tB\x04\x80\xb5\x18\x0fR\aignored\"\xa6\x01\n" +
+	"\bPQTarget\x12\x1a\n" +
+	"\x05owner\x18\x01 \x01(\fB\x04\x80\xb5\x18\x0fR\x05owner\x12\x1a\n" +
+	"\x05ended\x18\x02 \x01(\bB\x04\x80\xb5\x18\x0fR\x05ended\x12:\n" +
+	"\x16effective_balance_gwei\x18\x03 \x01(\x04B\x04\x80\xb5\x18\x0fR\x14effectiveBalanceGwei\x12&\n" +
+	"\vcompounding\x18\x04 \x01(\bB\x04\x80\xb5\x18\x0fR\vcompounding\"\xc6\x01\n" +
+	"\aPQChain\x12 \n" +
+	"\bcontract\x18\x01 \x01(\fB\x04\x80\xb5\x18\x0fR\bcontract\x12#\n" +
+	"\n" +
+	"logs_block\x18\x02 \x01(\x04B\x04\x80\xb5\x18\x0fR\tlogsBlock\x12%\n" +
+	"\vfinal_block\x18\x03 \x01(\x04B\x04\x80\xb5\x18\x0fR\n" +
+	"finalBlock\x12#\n" +
+	"\n" +
+	"state_slot\x18\x04 \x01(\x04B\x04\x80\xb5\x18\x0fR\tstateSlot\x12(\n" +
+	"\rstate_wall_ms\x18\x05 \x01(\x03B\x04\x80\xb5\x18\x0fR\vstateWallMs\"B\n" +
+	"\fAssignPQKeys\x122\n" +
+	"\x04keys\x18\x01 \x03(\v2\x18.keysteward.fsm.v1.PQKeyB\x04\x80\xb5\x18\x0fR\x04keys\"b\n" +
+	"\vImportPQKey\x120\n" +
+	"\x03key\x18\x01 \x01(\v2\x18.keysteward.fsm.v1.PQKeyB\x04\x80\xb5\x18\x0fR\x03key\x12!\n" +
+	"\thas_proof\x18\x02 \x01(\bB\x04\x80\xb5\x18\x0fR\bhasProof\"F\n" +
+	"\fStorePQTrees\x126\n" +
+	"\x05trees\x18\x01 \x01(\v2\x1a.keysteward.fsm.v1.PQTreesB\x04\x80\xb5\x18\x0fR\x05trees\"\xce\x01\n" +
+	"\x0fIssuePQRequests\x128\n" +
+	"\x06orders\x18\x01 \x03(\v2\x1a.keysteward.fsm.v1.PQOrderB\x04\x80\xb5\x18\x0fR\x06orders\x12\x1e\n" +
+	"\areplace\x18\x02 \x01(\bB\x04\x80\xb5\x18\x0fR\areplace\x12\x1f\n" +
+	"\bchain_id\x18\x03 \x01(\x04B\x04\x80\xb5\x18\x0fR\achainId\x12\x1e\n" +
+	"\aaccount\x18\x04 \x01(\fB\x04\x80\xb5\x18\x0fR\aaccount\x12 \n" +
+	"\bcontract\x18\x05 \x01(\fB\x04\x80\xb5\x18\x0fR\bcontract\"e\n" +
+	"\aPQOrder\x12\x1c\n" +
+	"\x06pubkey\x18\x01 \x01(\fB\x04\x80\xb5\x18\x0fR\x06pubkey\x12<\n" +
+	"\arequest\x18\x02 \x01(\v2\x1c.keysteward.fsm.v1.PQRequestB\x04\x80\xb5\x18\x0fR\arequest\"\x91\x01\n" +
+	"\x11ObservePQRequests\x12D\n" +
+	"\n" +
+	"validators\x18\x01 \x03(\v2\x1e.keysteward.fsm.v1.PQValidatorB\x04\x80\xb5\x18\x0fR\n" +
+	"validators\x126\n" +
+	"\x05chain\x18\x02 \x01(\v2\x1a.keysteward.fsm.v1.PQChainB\x04\x80\xb5\x18\x0fR\x05chain*\xba\x01\n" +
 	"\x04Side\x12\x14\n" +
 	"\x10SIDE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fSIDE_NEITHER\x10\x01\x12\x11\n" +
@@ -20383,7 +21764,7 @@ func file_fsm_fsmpb_fsm_proto_rawDescGZIP() []byte {
 }
 
 var file_fsm_fsmpb_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 25)
-var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 199)
+var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 215)
 var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(Side)(0),                             // 0: keysteward.fsm.v1.Side
 	(Payment)(0),                          // 1: keysteward.fsm.v1.Payment
@@ -20596,21 +21977,37 @@ var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(*CertificateObservation)(nil),        // 208: keysteward.fsm.v1.CertificateObservation
 	(*IdentifyCluster)(nil),               // 209: keysteward.fsm.v1.IdentifyCluster
 	(*DiscloseKubeconfig)(nil),            // 210: keysteward.fsm.v1.DiscloseKubeconfig
-	(*AllowExits_Exit)(nil),               // 211: keysteward.fsm.v1.AllowExits.Exit
-	(*ObserveActivity_Finding)(nil),       // 212: keysteward.fsm.v1.ObserveActivity.Finding
-	nil,                                   // 213: keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
-	nil,                                   // 214: keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	nil,                                   // 215: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	nil,                                   // 216: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	nil,                                   // 217: keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
-	nil,                                   // 218: keysteward.fsm.v1.CloudSettings.LabelsEntry
-	nil,                                   // 219: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	nil,                                   // 220: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	nil,                                   // 221: keysteward.fsm.v1.CloudSettings.AnnotationsEntry
-	nil,                                   // 222: keysteward.fsm.v1.Identities.UsersEntry
-	nil,                                   // 223: keysteward.fsm.v1.ClusterQuota.HardEntry
-	(*descriptorpb.FieldOptions)(nil),     // 224: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 225: google.protobuf.EnumValueOptions
+	(*PQKey)(nil),                         // 211: keysteward.fsm.v1.PQKey
+	(*PQAccount)(nil),                     // 212: keysteward.fsm.v1.PQAccount
+	(*LeafRange)(nil),                     // 213: keysteward.fsm.v1.LeafRange
+	(*PQTrees)(nil),                       // 214: keysteward.fsm.v1.PQTrees
+	(*PQRequest)(nil),                     // 215: keysteward.fsm.v1.PQRequest
+	(*PQValidator)(nil),                   // 216: keysteward.fsm.v1.PQValidator
+	(*IssuedPQRequest)(nil),               // 217: keysteward.fsm.v1.IssuedPQRequest
+	(*SentPQRequest)(nil),                 // 218: keysteward.fsm.v1.SentPQRequest
+	(*PQTarget)(nil),                      // 219: keysteward.fsm.v1.PQTarget
+	(*PQChain)(nil),                       // 220: keysteward.fsm.v1.PQChain
+	(*AssignPQKeys)(nil),                  // 221: keysteward.fsm.v1.AssignPQKeys
+	(*ImportPQKey)(nil),                   // 222: keysteward.fsm.v1.ImportPQKey
+	(*StorePQTrees)(nil),                  // 223: keysteward.fsm.v1.StorePQTrees
+	(*IssuePQRequests)(nil),               // 224: keysteward.fsm.v1.IssuePQRequests
+	(*PQOrder)(nil),                       // 225: keysteward.fsm.v1.PQOrder
+	(*ObservePQRequests)(nil),             // 226: keysteward.fsm.v1.ObservePQRequests
+	(*AllowExits_Exit)(nil),               // 227: keysteward.fsm.v1.AllowExits.Exit
+	(*ObserveActivity_Finding)(nil),       // 228: keysteward.fsm.v1.ObserveActivity.Finding
+	nil,                                   // 229: keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
+	nil,                                   // 230: keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	nil,                                   // 231: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	nil,                                   // 232: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	nil,                                   // 233: keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
+	nil,                                   // 234: keysteward.fsm.v1.CloudSettings.LabelsEntry
+	nil,                                   // 235: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	nil,                                   // 236: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	nil,                                   // 237: keysteward.fsm.v1.CloudSettings.AnnotationsEntry
+	nil,                                   // 238: keysteward.fsm.v1.Identities.UsersEntry
+	nil,                                   // 239: keysteward.fsm.v1.ClusterQuota.HardEntry
+	(*descriptorpb.FieldOptions)(nil),     // 240: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 241: google.protobuf.EnumValueOptions
 }
 var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	26,  // 0: keysteward.fsm.v1.Batch.commands:type_name -> keysteward.fsm.v1.Command
@@ -20696,229 +22093,254 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	28,  // 80: keysteward.fsm.v1.Command.drop_rejected_exit:type_name -> keysteward.fsm.v1.DropRejectedExit
 	132, // 81: keysteward.fsm.v1.Command.allow_replacements:type_name -> keysteward.fsm.v1.AllowReplacements
 	119, // 82: keysteward.fsm.v1.Command.clear_lost_keys:type_name -> keysteward.fsm.v1.ClearLostKeys
-	211, // 83: keysteward.fsm.v1.AllowExits.exits:type_name -> keysteward.fsm.v1.AllowExits.Exit
-	123, // 84: keysteward.fsm.v1.PutPool.settings:type_name -> keysteward.fsm.v1.PoolSettings
-	101, // 85: keysteward.fsm.v1.RegisterOffers.keys:type_name -> keysteward.fsm.v1.FoundKey
-	101, // 86: keysteward.fsm.v1.ObserveOffers.found:type_name -> keysteward.fsm.v1.FoundKey
-	128, // 87: keysteward.fsm.v1.SetPoolPod.pod:type_name -> keysteward.fsm.v1.PoolPod
-	144, // 88: keysteward.fsm.v1.AllocateToSigner.pod:type_name -> keysteward.fsm.v1.Pod
-	42,  // 89: keysteward.fsm.v1.DecideSignatures.requests:type_name -> keysteward.fsm.v1.SigningRequest
-	39,  // 90: keysteward.fsm.v1.SetNetwork.network:type_name -> keysteward.fsm.v1.Network
-	151, // 91: keysteward.fsm.v1.SigningRequest.block:type_name -> keysteward.fsm.v1.SignedBlock
-	152, // 92: keysteward.fsm.v1.SigningRequest.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
-	43,  // 93: keysteward.fsm.v1.SigningRequest.signers:type_name -> keysteward.fsm.v1.KeysOfPod
-	144, // 94: keysteward.fsm.v1.KeysOfPod.pod:type_name -> keysteward.fsm.v1.Pod
-	149, // 95: keysteward.fsm.v1.ImportHistory.histories:type_name -> keysteward.fsm.v1.SigningHistory
-	49,  // 96: keysteward.fsm.v1.Checkpoint.confirmed:type_name -> keysteward.fsm.v1.Mark
-	143, // 97: keysteward.fsm.v1.CreateToken.token:type_name -> keysteward.fsm.v1.Token
-	140, // 98: keysteward.fsm.v1.SetMember.member:type_name -> keysteward.fsm.v1.Member
-	11,  // 99: keysteward.fsm.v1.UpdateKeyring.change:type_name -> keysteward.fsm.v1.UpdateKeyring.Change
-	63,  // 100: keysteward.fsm.v1.Reseal.records:type_name -> keysteward.fsm.v1.Resealed
-	144, // 101: keysteward.fsm.v1.Allocate.pod:type_name -> keysteward.fsm.v1.Pod
-	147, // 102: keysteward.fsm.v1.Release.proof:type_name -> keysteward.fsm.v1.Proof
-	68,  // 103: keysteward.fsm.v1.ObservePods.pods:type_name -> keysteward.fsm.v1.PodObservation
-	12,  // 104: keysteward.fsm.v1.PodObservation.kind:type_name -> keysteward.fsm.v1.PodObservation.Kind
-	144, // 105: keysteward.fsm.v1.PodObservation.pod:type_name -> keysteward.fsm.v1.Pod
-	147, // 106: keysteward.fsm.v1.PodObservation.proof:type_name -> keysteward.fsm.v1.Proof
-	144, // 107: keysteward.fsm.v1.RenewLease.pod:type_name -> keysteward.fsm.v1.Pod
-	158, // 108: keysteward.fsm.v1.OpenAccount.account:type_name -> keysteward.fsm.v1.Account
-	73,  // 109: keysteward.fsm.v1.SignDeposits.deposits:type_name -> keysteward.fsm.v1.SignedDeposit
-	156, // 110: keysteward.fsm.v1.SignedDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
-	75,  // 111: keysteward.fsm.v1.ObserveDeposits.observations:type_name -> keysteward.fsm.v1.Observation
-	13,  // 112: keysteward.fsm.v1.Observation.kind:type_name -> keysteward.fsm.v1.Observation.Kind
-	162, // 113: keysteward.fsm.v1.SetDepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	160, // 114: keysteward.fsm.v1.StopAccount.stop:type_name -> keysteward.fsm.v1.Stop
-	156, // 115: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
-	83,  // 116: keysteward.fsm.v1.ImportKeys.keys:type_name -> keysteward.fsm.v1.ImportedKey
-	147, // 117: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
-	212, // 118: keysteward.fsm.v1.ObserveActivity.active:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
-	212, // 119: keysteward.fsm.v1.ObserveActivity.quiet:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
-	14,  // 120: keysteward.fsm.v1.PauseTarget.scope:type_name -> keysteward.fsm.v1.PauseTarget.Scope
-	86,  // 121: keysteward.fsm.v1.Pause.target:type_name -> keysteward.fsm.v1.PauseTarget
-	15,  // 122: keysteward.fsm.v1.Pause.cause:type_name -> keysteward.fsm.v1.Pause.Cause
-	16,  // 123: keysteward.fsm.v1.Pause.block:type_name -> keysteward.fsm.v1.Pause.Block
-	144, // 124: keysteward.fsm.v1.Pause.pods:type_name -> keysteward.fsm.v1.Pod
-	86,  // 125: keysteward.fsm.v1.PauseSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
-	86,  // 126: keysteward.fsm.v1.ResumeSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
-	99,  // 127: keysteward.fsm.v1.ObserveValidators.validators:type_name -> keysteward.fsm.v1.Validator
-	137, // 128: keysteward.fsm.v1.AdoptKeys.search:type_name -> keysteward.fsm.v1.SeedSearch
-	101, // 129: keysteward.fsm.v1.AdoptKeys.found:type_name -> keysteward.fsm.v1.FoundKey
-	139, // 130: keysteward.fsm.v1.FoundKey.stake:type_name -> keysteward.fsm.v1.Stake
-	101, // 131: keysteward.fsm.v1.AdoptMoreKeys.found:type_name -> keysteward.fsm.v1.FoundKey
-	147, // 132: keysteward.fsm.v1.ConfirmRestore.proof:type_name -> keysteward.fsm.v1.Proof
-	138, // 133: keysteward.fsm.v1.SeeFinal.block:type_name -> keysteward.fsm.v1.FinalBlock
-	110, // 134: keysteward.fsm.v1.Record.header:type_name -> keysteward.fsm.v1.Header
-	112, // 135: keysteward.fsm.v1.Record.meta:type_name -> keysteward.fsm.v1.Meta
-	140, // 136: keysteward.fsm.v1.Record.member:type_name -> keysteward.fsm.v1.Member
-	142, // 137: keysteward.fsm.v1.Record.secret:type_name -> keysteward.fsm.v1.Secret
-	145, // 138: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
-	146, // 139: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
-	148, // 140: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
-	155, // 141: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
-	158, // 142: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
-	161, // 143: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
-	163, // 144: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
-	111, // 145: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
-	143, // 146: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
-	186, // 147: keysteward.fsm.v1.Record.suspension:type_name -> keysteward.fsm.v1.Suspension
-	187, // 148: keysteward.fsm.v1.Record.person_mark:type_name -> keysteward.fsm.v1.PersonMark
-	171, // 149: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
-	200, // 150: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
-	134, // 151: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
-	149, // 152: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
-	153, // 153: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
-	154, // 154: keysteward.fsm.v1.Record.remote_pod:type_name -> keysteward.fsm.v1.RemotePod
-	87,  // 155: keysteward.fsm.v1.Record.pause:type_name -> keysteward.fsm.v1.Pause
-	164, // 156: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
-	114, // 157: keysteward.fsm.v1.Record.pool:type_name -> keysteward.fsm.v1.Pool
-	126, // 158: keysteward.fsm.v1.Record.deposit_terms:type_name -> keysteward.fsm.v1.DepositTerms
-	127, // 159: keysteward.fsm.v1.Record.offer:type_name -> keysteward.fsm.v1.Offer
-	128, // 160: keysteward.fsm.v1.Record.pool_pod:type_name -> keysteward.fsm.v1.PoolPod
-	116, // 161: keysteward.fsm.v1.Record.last_move:type_name -> keysteward.fsm.v1.LastMove
-	120, // 162: keysteward.fsm.v1.Record.counted_exit:type_name -> keysteward.fsm.v1.CountedExit
-	121, // 163: keysteward.fsm.v1.Record.submitted_exit:type_name -> keysteward.fsm.v1.SubmittedExit
-	122, // 164: keysteward.fsm.v1.Record.observed_credentials:type_name -> keysteward.fsm.v1.ObservedCredentials
-	94,  // 165: keysteward.fsm.v1.Record.erasure:type_name -> keysteward.fsm.v1.Erasure
-	95,  // 166: keysteward.fsm.v1.Record.undone_import:type_name -> keysteward.fsm.v1.UndoneImport
-	117, // 167: keysteward.fsm.v1.Record.lost_keys:type_name -> keysteward.fsm.v1.LostKeys
-	118, // 168: keysteward.fsm.v1.Record.return_window:type_name -> keysteward.fsm.v1.ReturnWindow
-	137, // 169: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
-	138, // 170: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
-	39,  // 171: keysteward.fsm.v1.Meta.network:type_name -> keysteward.fsm.v1.Network
-	135, // 172: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
-	49,  // 173: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
-	129, // 174: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
-	133, // 175: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
-	113, // 176: keysteward.fsm.v1.Meta.offers:type_name -> keysteward.fsm.v1.Offers
-	123, // 177: keysteward.fsm.v1.Pool.settings:type_name -> keysteward.fsm.v1.PoolSettings
-	115, // 178: keysteward.fsm.v1.Pool.disputed:type_name -> keysteward.fsm.v1.DisputedPool
-	123, // 179: keysteward.fsm.v1.DisputedPool.backup:type_name -> keysteward.fsm.v1.PoolSettings
-	123, // 180: keysteward.fsm.v1.DisputedPool.discarded:type_name -> keysteward.fsm.v1.PoolSettings
-	144, // 181: keysteward.fsm.v1.LostKeys.pod:type_name -> keysteward.fsm.v1.Pod
-	144, // 182: keysteward.fsm.v1.ReturnWindow.pod:type_name -> keysteward.fsm.v1.Pod
-	124, // 183: keysteward.fsm.v1.PoolSettings.bidding:type_name -> keysteward.fsm.v1.Bidding
-	125, // 184: keysteward.fsm.v1.Bidding.builders:type_name -> keysteward.fsm.v1.Builder
-	144, // 185: keysteward.fsm.v1.PoolPod.pod:type_name -> keysteward.fsm.v1.Pod
-	17,  // 186: keysteward.fsm.v1.PoolPod.state:type_name -> keysteward.fsm.v1.PoolPod.State
-	18,  // 187: keysteward.fsm.v1.PoolPod.work:type_name -> keysteward.fsm.v1.PoolPod.Work
-	131, // 188: keysteward.fsm.v1.Restore.gaps:type_name -> keysteward.fsm.v1.IndexRange
-	130, // 189: keysteward.fsm.v1.Restore.dropped_choices:type_name -> keysteward.fsm.v1.Choice
-	136, // 190: keysteward.fsm.v1.SealState.versions:type_name -> keysteward.fsm.v1.DataKeyUse
-	141, // 191: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
-	2,   // 192: keysteward.fsm.v1.Key.state:type_name -> keysteward.fsm.v1.KeyState
-	144, // 193: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
-	147, // 194: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
-	139, // 195: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
-	3,   // 196: keysteward.fsm.v1.Key.deposit_check:type_name -> keysteward.fsm.v1.DepositCheck
-	144, // 197: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
-	19,  // 198: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
-	20,  // 199: keysteward.fsm.v1.Proof.check:type_name -> keysteward.fsm.v1.Proof.Check
-	144, // 200: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
-	4,   // 201: keysteward.fsm.v1.Allocation.state:type_name -> keysteward.fsm.v1.AllocationState
-	147, // 202: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
-	151, // 203: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
-	152, // 204: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
-	150, // 205: keysteward.fsm.v1.SigningHistory.source_bound:type_name -> keysteward.fsm.v1.SourceBound
-	150, // 206: keysteward.fsm.v1.SigningHistory.outside_bound:type_name -> keysteward.fsm.v1.SourceBound
-	144, // 207: keysteward.fsm.v1.RemotePod.pod:type_name -> keysteward.fsm.v1.Pod
-	5,   // 208: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
-	156, // 209: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
-	157, // 210: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
-	160, // 211: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
-	159, // 212: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
-	162, // 213: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	50,  // 214: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
-	166, // 215: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	21,  // 216: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
-	156, // 217: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
-	6,   // 218: keysteward.fsm.v1.StakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
-	165, // 219: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
-	22,  // 220: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
-	166, // 221: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	165, // 222: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
-	156, // 223: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
-	21,  // 224: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
-	21,  // 225: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
-	6,   // 226: keysteward.fsm.v1.FinishStakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
-	172, // 227: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
-	173, // 228: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
-	175, // 229: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
-	178, // 230: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
-	193, // 231: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
-	194, // 232: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
-	195, // 233: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
-	196, // 234: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
-	189, // 235: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
-	197, // 236: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
-	198, // 237: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
-	199, // 238: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
-	170, // 239: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
-	170, // 240: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
-	174, // 241: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
-	170, // 242: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
-	176, // 243: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
-	7,   // 244: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	213, // 245: keysteward.fsm.v1.KubernetesCluster.kept_namespaces:type_name -> keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
-	176, // 246: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
-	7,   // 247: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	170, // 248: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
-	214, // 249: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	190, // 250: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	215, // 251: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	216, // 252: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	217, // 253: keysteward.fsm.v1.LogicalCloud.annotations:type_name -> keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
-	184, // 254: keysteward.fsm.v1.LogicalCloud.identities:type_name -> keysteward.fsm.v1.Identities
-	8,   // 255: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
-	181, // 256: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
-	191, // 257: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
-	192, // 258: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
-	180, // 259: keysteward.fsm.v1.LogicalCloud.disputed:type_name -> keysteward.fsm.v1.DisputedCloud
-	179, // 260: keysteward.fsm.v1.LogicalCloud.namespace_grants:type_name -> keysteward.fsm.v1.NamespaceGrants
-	194, // 261: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
-	195, // 262: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
-	182, // 263: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
-	218, // 264: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
-	183, // 265: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
-	190, // 266: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	219, // 267: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	220, // 268: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	221, // 269: keysteward.fsm.v1.CloudSettings.annotations:type_name -> keysteward.fsm.v1.CloudSettings.AnnotationsEntry
-	185, // 270: keysteward.fsm.v1.CloudUser.identity:type_name -> keysteward.fsm.v1.Identity
-	222, // 271: keysteward.fsm.v1.Identities.users:type_name -> keysteward.fsm.v1.Identities.UsersEntry
-	191, // 272: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	170, // 273: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
-	170, // 274: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
-	170, // 275: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
-	223, // 276: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
-	170, // 277: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	170, // 278: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
-	170, // 279: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	170, // 280: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
-	10,  // 281: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
-	171, // 282: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
-	9,   // 283: keysteward.fsm.v1.PutObject.namespace_choice:type_name -> keysteward.fsm.v1.NamespaceChoice
-	171, // 284: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
-	23,  // 285: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
-	204, // 286: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	9,   // 287: keysteward.fsm.v1.ActOnCloud.namespace_choice:type_name -> keysteward.fsm.v1.NamespaceChoice
-	191, // 288: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	206, // 289: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	206, // 290: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	208, // 291: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
-	24,  // 292: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
-	7,   // 293: keysteward.fsm.v1.IdentifyCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	185, // 294: keysteward.fsm.v1.Identities.UsersEntry.value:type_name -> keysteward.fsm.v1.Identity
-	224, // 295: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
-	224, // 296: keysteward.fsm.v1.side:extendee -> google.protobuf.FieldOptions
-	224, // 297: keysteward.fsm.v1.payment:extendee -> google.protobuf.FieldOptions
-	225, // 298: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	0,   // 299: keysteward.fsm.v1.side:type_name -> keysteward.fsm.v1.Side
-	1,   // 300: keysteward.fsm.v1.payment:type_name -> keysteward.fsm.v1.Payment
-	301, // [301:301] is the sub-list for method output_type
-	301, // [301:301] is the sub-list for method input_type
-	299, // [299:301] is the sub-list for extension type_name
-	295, // [295:299] is the sub-list for extension extendee
-	0,   // [0:295] is the sub-list for field type_name
+	221, // 83: keysteward.fsm.v1.Command.assign_p_q_keys:type_name -> keysteward.fsm.v1.AssignPQKeys
+	222, // 84: keysteward.fsm.v1.Command.import_p_q_key:type_name -> keysteward.fsm.v1.ImportPQKey
+	223, // 85: keysteward.fsm.v1.Command.store_p_q_trees:type_name -> keysteward.fsm.v1.StorePQTrees
+	224, // 86: keysteward.fsm.v1.Command.issue_p_q_requests:type_name -> keysteward.fsm.v1.IssuePQRequests
+	226, // 87: keysteward.fsm.v1.Command.observe_p_q_requests:type_name -> keysteward.fsm.v1.ObservePQRequests
+	227, // 88: keysteward.fsm.v1.AllowExits.exits:type_name -> keysteward.fsm.v1.AllowExits.Exit
+	123, // 89: keysteward.fsm.v1.PutPool.settings:type_name -> keysteward.fsm.v1.PoolSettings
+	101, // 90: keysteward.fsm.v1.RegisterOffers.keys:type_name -> keysteward.fsm.v1.FoundKey
+	101, // 91: keysteward.fsm.v1.ObserveOffers.found:type_name -> keysteward.fsm.v1.FoundKey
+	128, // 92: keysteward.fsm.v1.SetPoolPod.pod:type_name -> keysteward.fsm.v1.PoolPod
+	144, // 93: keysteward.fsm.v1.AllocateToSigner.pod:type_name -> keysteward.fsm.v1.Pod
+	42,  // 94: keysteward.fsm.v1.DecideSignatures.requests:type_name -> keysteward.fsm.v1.SigningRequest
+	39,  // 95: keysteward.fsm.v1.SetNetwork.network:type_name -> keysteward.fsm.v1.Network
+	151, // 96: keysteward.fsm.v1.SigningRequest.block:type_name -> keysteward.fsm.v1.SignedBlock
+	152, // 97: keysteward.fsm.v1.SigningRequest.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
+	43,  // 98: keysteward.fsm.v1.SigningRequest.signers:type_name -> keysteward.fsm.v1.KeysOfPod
+	144, // 99: keysteward.fsm.v1.KeysOfPod.pod:type_name -> keysteward.fsm.v1.Pod
+	149, // 100: keysteward.fsm.v1.ImportHistory.histories:type_name -> keysteward.fsm.v1.SigningHistory
+	49,  // 101: keysteward.fsm.v1.Checkpoint.confirmed:type_name -> keysteward.fsm.v1.Mark
+	143, // 102: keysteward.fsm.v1.CreateToken.token:type_name -> keysteward.fsm.v1.Token
+	140, // 103: keysteward.fsm.v1.SetMember.member:type_name -> keysteward.fsm.v1.Member
+	11,  // 104: keysteward.fsm.v1.UpdateKeyring.change:type_name -> keysteward.fsm.v1.UpdateKeyring.Change
+	63,  // 105: keysteward.fsm.v1.Reseal.records:type_name -> keysteward.fsm.v1.Resealed
+	144, // 106: keysteward.fsm.v1.Allocate.pod:type_name -> keysteward.fsm.v1.Pod
+	147, // 107: keysteward.fsm.v1.Release.proof:type_name -> keysteward.fsm.v1.Proof
+	68,  // 108: keysteward.fsm.v1.ObservePods.pods:type_name -> keysteward.fsm.v1.PodObservation
+	12,  // 109: keysteward.fsm.v1.PodObservation.kind:type_name -> keysteward.fsm.v1.PodObservation.Kind
+	144, // 110: keysteward.fsm.v1.PodObservation.pod:type_name -> keysteward.fsm.v1.Pod
+	147, // 111: keysteward.fsm.v1.PodObservation.proof:type_name -> keysteward.fsm.v1.Proof
+	144, // 112: keysteward.fsm.v1.RenewLease.pod:type_name -> keysteward.fsm.v1.Pod
+	158, // 113: keysteward.fsm.v1.OpenAccount.account:type_name -> keysteward.fsm.v1.Account
+	73,  // 114: keysteward.fsm.v1.SignDeposits.deposits:type_name -> keysteward.fsm.v1.SignedDeposit
+	156, // 115: keysteward.fsm.v1.SignedDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
+	75,  // 116: keysteward.fsm.v1.ObserveDeposits.observations:type_name -> keysteward.fsm.v1.Observation
+	13,  // 117: keysteward.fsm.v1.Observation.kind:type_name -> keysteward.fsm.v1.Observation.Kind
+	162, // 118: keysteward.fsm.v1.SetDepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	160, // 119: keysteward.fsm.v1.StopAccount.stop:type_name -> keysteward.fsm.v1.Stop
+	156, // 120: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
+	83,  // 121: keysteward.fsm.v1.ImportKeys.keys:type_name -> keysteward.fsm.v1.ImportedKey
+	147, // 122: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
+	228, // 123: keysteward.fsm.v1.ObserveActivity.active:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
+	228, // 124: keysteward.fsm.v1.ObserveActivity.quiet:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
+	14,  // 125: keysteward.fsm.v1.PauseTarget.scope:type_name -> keysteward.fsm.v1.PauseTarget.Scope
+	86,  // 126: keysteward.fsm.v1.Pause.target:type_name -> keysteward.fsm.v1.PauseTarget
+	15,  // 127: keysteward.fsm.v1.Pause.cause:type_name -> keysteward.fsm.v1.Pause.Cause
+	16,  // 128: keysteward.fsm.v1.Pause.block:type_name -> keysteward.fsm.v1.Pause.Block
+	144, // 129: keysteward.fsm.v1.Pause.pods:type_name -> keysteward.fsm.v1.Pod
+	86,  // 130: keysteward.fsm.v1.PauseSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
+	86,  // 131: keysteward.fsm.v1.ResumeSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
+	99,  // 132: keysteward.fsm.v1.ObserveValidators.validators:type_name -> keysteward.fsm.v1.Validator
+	137, // 133: keysteward.fsm.v1.AdoptKeys.search:type_name -> keysteward.fsm.v1.SeedSearch
+	101, // 134: keysteward.fsm.v1.AdoptKeys.found:type_name -> keysteward.fsm.v1.FoundKey
+	139, // 135: keysteward.fsm.v1.FoundKey.stake:type_name -> keysteward.fsm.v1.Stake
+	101, // 136: keysteward.fsm.v1.AdoptMoreKeys.found:type_name -> keysteward.fsm.v1.FoundKey
+	147, // 137: keysteward.fsm.v1.ConfirmRestore.proof:type_name -> keysteward.fsm.v1.Proof
+	138, // 138: keysteward.fsm.v1.SeeFinal.block:type_name -> keysteward.fsm.v1.FinalBlock
+	110, // 139: keysteward.fsm.v1.Record.header:type_name -> keysteward.fsm.v1.Header
+	112, // 140: keysteward.fsm.v1.Record.meta:type_name -> keysteward.fsm.v1.Meta
+	140, // 141: keysteward.fsm.v1.Record.member:type_name -> keysteward.fsm.v1.Member
+	142, // 142: keysteward.fsm.v1.Record.secret:type_name -> keysteward.fsm.v1.Secret
+	145, // 143: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
+	146, // 144: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
+	148, // 145: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
+	155, // 146: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
+	158, // 147: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
+	161, // 148: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
+	163, // 149: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
+	111, // 150: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
+	143, // 151: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
+	186, // 152: keysteward.fsm.v1.Record.suspension:type_name -> keysteward.fsm.v1.Suspension
+	187, // 153: keysteward.fsm.v1.Record.person_mark:type_name -> keysteward.fsm.v1.PersonMark
+	171, // 154: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
+	200, // 155: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
+	134, // 156: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
+	149, // 157: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
+	153, // 158: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
+	154, // 159: keysteward.fsm.v1.Record.remote_pod:type_name -> keysteward.fsm.v1.RemotePod
+	87,  // 160: keysteward.fsm.v1.Record.pause:type_name -> keysteward.fsm.v1.Pause
+	164, // 161: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
+	114, // 162: keysteward.fsm.v1.Record.pool:type_name -> keysteward.fsm.v1.Pool
+	126, // 163: keysteward.fsm.v1.Record.deposit_terms:type_name -> keysteward.fsm.v1.DepositTerms
+	127, // 164: keysteward.fsm.v1.Record.offer:type_name -> keysteward.fsm.v1.Offer
+	128, // 165: keysteward.fsm.v1.Record.pool_pod:type_name -> keysteward.fsm.v1.PoolPod
+	116, // 166: keysteward.fsm.v1.Record.last_move:type_name -> keysteward.fsm.v1.LastMove
+	120, // 167: keysteward.fsm.v1.Record.counted_exit:type_name -> keysteward.fsm.v1.CountedExit
+	121, // 168: keysteward.fsm.v1.Record.submitted_exit:type_name -> keysteward.fsm.v1.SubmittedExit
+	122, // 169: keysteward.fsm.v1.Record.observed_credentials:type_name -> keysteward.fsm.v1.ObservedCredentials
+	94,  // 170: keysteward.fsm.v1.Record.erasure:type_name -> keysteward.fsm.v1.Erasure
+	95,  // 171: keysteward.fsm.v1.Record.undone_import:type_name -> keysteward.fsm.v1.UndoneImport
+	117, // 172: keysteward.fsm.v1.Record.lost_keys:type_name -> keysteward.fsm.v1.LostKeys
+	118, // 173: keysteward.fsm.v1.Record.return_window:type_name -> keysteward.fsm.v1.ReturnWindow
+	211, // 174: keysteward.fsm.v1.Record.pq_key:type_name -> keysteward.fsm.v1.PQKey
+	216, // 175: keysteward.fsm.v1.Record.pq_validator:type_name -> keysteward.fsm.v1.PQValidator
+	220, // 176: keysteward.fsm.v1.Record.pq_chain:type_name -> keysteward.fsm.v1.PQChain
+	137, // 177: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
+	138, // 178: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
+	39,  // 179: keysteward.fsm.v1.Meta.network:type_name -> keysteward.fsm.v1.Network
+	135, // 180: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
+	49,  // 181: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
+	129, // 182: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
+	133, // 183: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
+	113, // 184: keysteward.fsm.v1.Meta.offers:type_name -> keysteward.fsm.v1.Offers
+	123, // 185: keysteward.fsm.v1.Pool.settings:type_name -> keysteward.fsm.v1.PoolSettings
+	115, // 186: keysteward.fsm.v1.Pool.disputed:type_name -> keysteward.fsm.v1.DisputedPool
+	123, // 187: keysteward.fsm.v1.DisputedPool.backup:type_name -> keysteward.fsm.v1.PoolSettings
+	123, // 188: keysteward.fsm.v1.DisputedPool.discarded:type_name -> keysteward.fsm.v1.PoolSettings
+	144, // 189: keysteward.fsm.v1.LostKeys.pod:type_name -> keysteward.fsm.v1.Pod
+	144, // 190: keysteward.fsm.v1.ReturnWindow.pod:type_name -> keysteward.fsm.v1.Pod
+	124, // 191: keysteward.fsm.v1.PoolSettings.bidding:type_name -> keysteward.fsm.v1.Bidding
+	125, // 192: keysteward.fsm.v1.Bidding.builders:type_name -> keysteward.fsm.v1.Builder
+	144, // 193: keysteward.fsm.v1.PoolPod.pod:type_name -> keysteward.fsm.v1.Pod
+	17,  // 194: keysteward.fsm.v1.PoolPod.state:type_name -> keysteward.fsm.v1.PoolPod.State
+	18,  // 195: keysteward.fsm.v1.PoolPod.work:type_name -> keysteward.fsm.v1.PoolPod.Work
+	131, // 196: keysteward.fsm.v1.Restore.gaps:type_name -> keysteward.fsm.v1.IndexRange
+	130, // 197: keysteward.fsm.v1.Restore.dropped_choices:type_name -> keysteward.fsm.v1.Choice
+	136, // 198: keysteward.fsm.v1.SealState.versions:type_name -> keysteward.fsm.v1.DataKeyUse
+	141, // 199: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
+	2,   // 200: keysteward.fsm.v1.Key.state:type_name -> keysteward.fsm.v1.KeyState
+	144, // 201: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
+	147, // 202: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
+	139, // 203: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
+	3,   // 204: keysteward.fsm.v1.Key.deposit_check:type_name -> keysteward.fsm.v1.DepositCheck
+	144, // 205: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
+	19,  // 206: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
+	20,  // 207: keysteward.fsm.v1.Proof.check:type_name -> keysteward.fsm.v1.Proof.Check
+	144, // 208: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
+	4,   // 209: keysteward.fsm.v1.Allocation.state:type_name -> keysteward.fsm.v1.AllocationState
+	147, // 210: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
+	151, // 211: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
+	152, // 212: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
+	150, // 213: keysteward.fsm.v1.SigningHistory.source_bound:type_name -> keysteward.fsm.v1.SourceBound
+	150, // 214: keysteward.fsm.v1.SigningHistory.outside_bound:type_name -> keysteward.fsm.v1.SourceBound
+	144, // 215: keysteward.fsm.v1.RemotePod.pod:type_name -> keysteward.fsm.v1.Pod
+	5,   // 216: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
+	156, // 217: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
+	157, // 218: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
+	160, // 219: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
+	159, // 220: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
+	162, // 221: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	50,  // 222: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
+	166, // 223: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	21,  // 224: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
+	156, // 225: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
+	6,   // 226: keysteward.fsm.v1.StakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
+	165, // 227: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	22,  // 228: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
+	215, // 229: keysteward.fsm.v1.StakeOperation.pq_request:type_name -> keysteward.fsm.v1.PQRequest
+	166, // 230: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	165, // 231: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	156, // 232: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
+	21,  // 233: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
+	21,  // 234: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
+	6,   // 235: keysteward.fsm.v1.FinishStakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
+	172, // 236: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
+	173, // 237: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
+	175, // 238: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
+	178, // 239: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
+	193, // 240: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
+	194, // 241: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
+	195, // 242: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
+	196, // 243: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
+	189, // 244: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
+	197, // 245: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
+	198, // 246: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
+	199, // 247: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
+	170, // 248: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
+	170, // 249: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
+	174, // 250: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
+	170, // 251: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
+	176, // 252: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	7,   // 253: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	229, // 254: keysteward.fsm.v1.KubernetesCluster.kept_namespaces:type_name -> keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
+	176, // 255: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	7,   // 256: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	170, // 257: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
+	230, // 258: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	190, // 259: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	231, // 260: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	232, // 261: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	233, // 262: keysteward.fsm.v1.LogicalCloud.annotations:type_name -> keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
+	184, // 263: keysteward.fsm.v1.LogicalCloud.identities:type_name -> keysteward.fsm.v1.Identities
+	8,   // 264: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
+	181, // 265: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
+	191, // 266: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
+	192, // 267: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
+	180, // 268: keysteward.fsm.v1.LogicalCloud.disputed:type_name -> keysteward.fsm.v1.DisputedCloud
+	179, // 269: keysteward.fsm.v1.LogicalCloud.namespace_grants:type_name -> keysteward.fsm.v1.NamespaceGrants
+	194, // 270: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
+	195, // 271: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
+	182, // 272: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
+	234, // 273: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
+	183, // 274: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
+	190, // 275: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	235, // 276: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	236, // 277: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	237, // 278: keysteward.fsm.v1.CloudSettings.annotations:type_name -> keysteward.fsm.v1.CloudSettings.AnnotationsEntry
+	185, // 279: keysteward.fsm.v1.CloudUser.identity:type_name -> keysteward.fsm.v1.Identity
+	238, // 280: keysteward.fsm.v1.Identities.users:type_name -> keysteward.fsm.v1.Identities.UsersEntry
+	191, // 281: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	170, // 282: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
+	170, // 283: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
+	170, // 284: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
+	239, // 285: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
+	170, // 286: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	170, // 287: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
+	170, // 288: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	170, // 289: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
+	10,  // 290: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
+	171, // 291: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
+	9,   // 292: keysteward.fsm.v1.PutObject.namespace_choice:type_name -> keysteward.fsm.v1.NamespaceChoice
+	171, // 293: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
+	23,  // 294: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
+	204, // 295: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	9,   // 296: keysteward.fsm.v1.ActOnCloud.namespace_choice:type_name -> keysteward.fsm.v1.NamespaceChoice
+	191, // 297: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	206, // 298: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	206, // 299: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	208, // 300: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
+	24,  // 301: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
+	7,   // 302: keysteward.fsm.v1.IdentifyCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	212, // 303: keysteward.fsm.v1.PQKey.account:type_name -> keysteward.fsm.v1.PQAccount
+	213, // 304: keysteward.fsm.v1.PQKey.used_leaves:type_name -> keysteward.fsm.v1.LeafRange
+	214, // 305: keysteward.fsm.v1.PQKey.trees:type_name -> keysteward.fsm.v1.PQTrees
+	217, // 306: keysteward.fsm.v1.PQValidator.issued:type_name -> keysteward.fsm.v1.IssuedPQRequest
+	218, // 307: keysteward.fsm.v1.PQValidator.sent:type_name -> keysteward.fsm.v1.SentPQRequest
+	215, // 308: keysteward.fsm.v1.PQValidator.registered:type_name -> keysteward.fsm.v1.PQRequest
+	219, // 309: keysteward.fsm.v1.PQValidator.as_target:type_name -> keysteward.fsm.v1.PQTarget
+	215, // 310: keysteward.fsm.v1.IssuedPQRequest.request:type_name -> keysteward.fsm.v1.PQRequest
+	215, // 311: keysteward.fsm.v1.SentPQRequest.request:type_name -> keysteward.fsm.v1.PQRequest
+	211, // 312: keysteward.fsm.v1.AssignPQKeys.keys:type_name -> keysteward.fsm.v1.PQKey
+	211, // 313: keysteward.fsm.v1.ImportPQKey.key:type_name -> keysteward.fsm.v1.PQKey
+	214, // 314: keysteward.fsm.v1.StorePQTrees.trees:type_name -> keysteward.fsm.v1.PQTrees
+	225, // 315: keysteward.fsm.v1.IssuePQRequests.orders:type_name -> keysteward.fsm.v1.PQOrder
+	215, // 316: keysteward.fsm.v1.PQOrder.request:type_name -> keysteward.fsm.v1.PQRequest
+	216, // 317: keysteward.fsm.v1.ObservePQRequests.validators:type_name -> keysteward.fsm.v1.PQValidator
+	220, // 318: keysteward.fsm.v1.ObservePQRequests.chain:type_name -> keysteward.fsm.v1.PQChain
+	185, // 319: keysteward.fsm.v1.Identities.UsersEntry.value:type_name -> keysteward.fsm.v1.Identity
+	240, // 320: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
+	240, // 321: keysteward.fsm.v1.side:extendee -> google.protobuf.FieldOptions
+	240, // 322: keysteward.fsm.v1.payment:extendee -> google.protobuf.FieldOptions
+	241, // 323: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	0,   // 324: keysteward.fsm.v1.side:type_name -> keysteward.fsm.v1.Side
+	1,   // 325: keysteward.fsm.v1.payment:type_name -> keysteward.fsm.v1.Payment
+	326, // [326:326] is the sub-list for method output_type
+	326, // [326:326] is the sub-list for method input_type
+	324, // [324:326] is the sub-list for extension type_name
+	320, // [320:324] is the sub-list for extension extendee
+	0,   // [0:320] is the sub-list for field type_name
 }
 
 func init() { file_fsm_fsmpb_fsm_proto_init() }
@@ -21008,6 +22430,11 @@ func file_fsm_fsmpb_fsm_proto_init() {
 		(*Command_DropRejectedExit)(nil),
 		(*Command_AllowReplacements)(nil),
 		(*Command_ClearLostKeys)(nil),
+		(*Command_AssignPQKeys)(nil),
+		(*Command_ImportPQKey)(nil),
+		(*Command_StorePQTrees)(nil),
+		(*Command_IssuePQRequests)(nil),
+		(*Command_ObservePQRequests)(nil),
 	}
 	file_fsm_fsmpb_fsm_proto_msgTypes[84].OneofWrappers = []any{
 		(*Record_Header)(nil),
@@ -21045,6 +22472,9 @@ func file_fsm_fsmpb_fsm_proto_init() {
 		(*Record_UndoneImport)(nil),
 		(*Record_LostKeys)(nil),
 		(*Record_ReturnWindow)(nil),
+		(*Record_PqKey)(nil),
+		(*Record_PqValidator)(nil),
+		(*Record_PqChain)(nil),
 	}
 	file_fsm_fsmpb_fsm_proto_msgTypes[146].OneofWrappers = []any{
 		(*Object_Project)(nil),
@@ -21066,7 +22496,7 @@ func file_fsm_fsmpb_fsm_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_fsmpb_fsm_proto_rawDesc), len(file_fsm_fsmpb_fsm_proto_rawDesc)),
 			NumEnums:      25,
-			NumMessages:   199,
+			NumMessages:   215,
 			NumExtensions: 4,
 			NumServices:   0,
 		},

@@ -218,6 +218,35 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"lost-keys-changed":         "the lost keys of pod {pod} have changed: check them, and repeat the command",
 	"no-keys-left": "pod {pod} asks for {asked}, but has lost as many in pool {pool}, and lost keys are not " +
 		"replaced: remove the pod, or order new keys with keysteward keys clear-lost {pod} --pool {pool}",
+	"pq-account-taken": "key {key} cannot have generation {generation} of post-quantum account {account}, " +
+		"which is already used: repeat the command",
+	"pq-account-wrong": "the plan gives key {key} the post-quantum account {account}, but its account is " +
+		"{expected}: write the plan again with keysteward pq plan",
+	"pq-count-invalid": "{count} validators in one command: expected 1 to {most}",
+	"pq-invalid":       "the post-quantum key or request of key {key} is malformed",
+	"pq-key-in-use": "key {key} already has a post-quantum key that was requested or registered, " +
+		"and it cannot be replaced: see keysteward pq list",
+	"pq-key-missing": "the cluster cannot sign with the post-quantum key that key {key} would register: " +
+		"run keysteward pq build, or import that key",
+	"pq-key-of-other": "this post-quantum key belongs to key {other}, and must never also serve key {key}",
+	"pq-key-unassigned": "no validator has the post-quantum key {public-key}: " +
+		"repeat keysteward pq build or keysteward keys import",
+	"pq-leaves-used": "the history of the post-quantum key of key {key} leaves no leaf for its proof of " +
+		"possession: import its registration file too",
+	"pq-logs-unread": "the leader has not read the logs of this registration contract yet, so a request could be " +
+		"sent twice: repeat the command",
+	"pq-not-owner": "the funding account {account} is not the withdrawal address of key {key}: " +
+		"write the requests for its owner with --out",
+	"pq-owner-differs": "key {key} cannot be consolidated into {target}, which has another withdrawal address",
+	"pq-owner-missing": "key {key} has no known withdrawal address, so no request for it can count",
+	"pq-pool-differs":  "key {key} cannot be consolidated into {target}, which is not in the same pool",
+	"pq-replaces": "key {key} has another request that counts or is on its way: plan again to keep it, " +
+		"or replace it with --replace",
+	"pq-sent-already": "the request of key {key} is already on the chain",
+	"pq-target-has-no-key": "key {key} cannot be consolidated into {target}, which has not requested a " +
+		"post-quantum key: register the target first",
+	"pq-trees-differ": "the post-quantum key of key {key} was built before with another result, so one of two " +
+		"machines is faulty: build it a third time",
 	"pool-short": "not enough free keys: pod {pod} lacks {missing}, {free} are free, and deposits are disabled: no " +
 		"key was assigned",
 	"proof-invalid": "unknown proof of termination {kind}",

@@ -1,0 +1,68 @@
+package fsm
+
+import (
+	"bytes"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// keepPQKeys adds the post-quantum keys and the used leaves of the discarded state, so that no leaf
+// signs again and no key serves a second validator. That holds even for the backup of another
+// cluster. An imported seed is lost if the backup lacks it, because its keyring is gone.
+func (w restoreTxn) keepPQKeys(old *entryTxn) {
+	sameSeed := w.seal().secret(SecretSeed).GetFingerprint() == old.seal().secret(SecretSeed).GetFingerprint()
+	for was := range old.view().PQKeys() {
+		k := proto.CloneOf(was)
+		k.Sealed = nil
+		if !sameSeed {
+			k.Account = nil
+		}
+		if saved := w.view().PQKey(was.GetParameter()); saved != nil {
+			k = mergePQKeys(saved, k)
+		}
+		present := w.view().PQKeyOf(k.GetPubkey())
+		switch {
+		case present == nil || bytes.Equal(present.GetParameter(), k.GetParameter()):
+			k.Replaced = present == nil && k.GetReplaced()
+		case was.GetRequested() && !was.GetReplaced() && !present.GetRequested():
+			w.pq().makePresent(k)
+			continue
+		default:
+			k.Replaced = true
+		}
+		w.pq().putPQKey(k)
+	}
+}
+
+// mergePQKeys joins the rows that two states have of one key.
+func mergePQKeys(saved, discarded *fsmpb.PQKey) *fsmpb.PQKey {
+	k := proto.CloneOf(saved)
+	k.UsedLeaves = mergeLeaves(saved.GetUsedLeaves(), discarded.GetUsedLeaves())
+	k.Requested = saved.GetRequested() || discarded.GetRequested()
+	if saved.GetTrees() == nil && bytes.Equal(saved.GetPubkey(), discarded.GetPubkey()) {
+		k.Trees = discarded.GetTrees()
+		k.ProofLeaf = discarded.GetProofLeaf()
+	}
+	return k
+}
+
+// keepPQRequests keeps the requests that have left the cluster since the backup, so that no other
+// replaces them unasked. It makes the leader read the chain again, and until then the funding
+// account sends no request.
+func (w restoreTxn) keepPQRequests(old *entryTxn, sameCluster bool) {
+	if chain := w.view().PQChain(); chain != nil {
+		mustDelete(w.txn, tablePQChain, chain)
+	}
+	if !sameCluster {
+		return
+	}
+	for was := range old.view().PQValidators() {
+		row := proto.CloneOf(was)
+		if saved := w.view().PQValidator(was.GetPubkey()).GetIssued(); saved.GetWallMs() > was.GetIssued().GetWallMs() {
+			row.Issued = saved
+		}
+		mustInsert(w.txn, tablePQValidators, row)
+	}
+}
