@@ -20,6 +20,9 @@ const (
 	KindSeed = "seed"
 	// KindKey is the kind of a validator key, whose ID is its public key in hexadecimal.
 	KindKey = "key"
+	// KindAccountSeed is the kind of an imported post-quantum key's account seed. Its ID is the first
+	// 20 bytes of the public key in hexadecimal.
+	KindAccountSeed = "account-seed"
 	// SeedID is the ID of the cluster's only seed.
 	SeedID = "0"
 	// KindKubeconfig is the kind of a kubeconfig, whose ID is a [KubeconfigID].
