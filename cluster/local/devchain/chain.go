@@ -14,6 +14,8 @@ import (
 	"github.com/ethereum/go-ethereum/eth"
 	"github.com/ethereum/go-ethereum/eth/catalyst"
 	"github.com/ethereum/go-ethereum/node"
+
+	"github.com/keysteward/keysteward/node/ethereum/pqcontracts"
 )
 
 // Chain is a development chain that runs in this process until Close.
@@ -43,6 +45,7 @@ func Start(ctx context.Context, config Config) (*Chain, error) {
 	if err != nil {
 		return nil, err
 	}
+	config = config.keepingGenesisOf(config.Dir)
 	genesisBlock := genesis(config)
 	// Listen before the folder is opened, so that the folder stays unchanged if the port is in use.
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", config.RPCAddr)
@@ -64,6 +67,8 @@ func open(ctx context.Context, config Config, genesisBlock *core.Genesis, listen
 		Funded:    config.Funded,
 		Genesis:   genesisBlock.ToBlock().Hash(),
 		Amsterdam: true,
+
+		PQContracts: config.PQContracts,
 	}
 	found, err := claimFolder(config.Dir, ours)
 	if err != nil {
@@ -106,6 +111,12 @@ func (c *Chain) ChainID() uint64 { return c.config.ChainID }
 
 // DepositContract returns the address of the deposit contract.
 func (c *Chain) DepositContract() common.Address { return depositContract() }
+
+// PQContract returns the address of the contract that registers post-quantum keys, if the chain has
+// it.
+func (c *Chain) PQContract() (address common.Address, exists bool) {
+	return pqcontracts.Registrations, c.config.PQContracts
+}
 
 // Done returns a channel that is closed when the chain stops producing blocks. That happens when
 // Close is called, or after a disk error. Close returns that error.

@@ -9,7 +9,8 @@
 // # Forks
 //
 // A new chain runs Amsterdam from block 1 on. A chain that an earlier release created stays on
-// Osaka.
+// Osaka. No chain runs Bogota, so the contract of EIP-8483 logs its requests but never dequeues
+// them.
 //
 // # Durability
 //

@@ -24,6 +24,19 @@ type marker struct {
 	// Amsterdam is false for the chains of earlier releases, which stay on Osaka. Those releases
 	// could not execute Amsterdam blocks, and they refuse a folder whose marker has this field.
 	Amsterdam bool `json:"amsterdam,omitempty"`
+	// PQContracts is set if the genesis block has the contracts of EIP-8483.
+	PQContracts bool `json:"pqContracts,omitempty"`
+}
+
+// keepingGenesisOf returns the configuration with which the chain in the folder was created.
+// [claimFolder] reports a marker that cannot be read.
+func (c Config) keepingGenesisOf(dir string) Config {
+	var have marker
+	raw, err := os.ReadFile(filepath.Join(dir, markerName))
+	if err == nil && json.Unmarshal(raw, &have) == nil {
+		c.PQContracts = have.PQContracts
+	}
+	return c
 }
 
 // claimFolder creates the folder, or checks that it belongs to this chain. It returns the folder's

@@ -7,6 +7,8 @@ import (
 	"github.com/ethereum/go-ethereum/core"
 	"github.com/ethereum/go-ethereum/core/types"
 	"github.com/ethereum/go-ethereum/params"
+
+	"github.com/keysteward/keysteward/node/ethereum/pqcontracts"
 )
 
 // gasLimit is the gas limit of a block. It suffices for more than 200 deposits.
@@ -37,6 +39,9 @@ func genesis(c Config) *core.Genesis {
 	// Copy the deposit contract from Hoodi's genesis block, which includes the storage that the
 	// constructor initializes.
 	alloc[depositContract()] = core.DefaultHoodiGenesisBlock().Alloc[depositContract()]
+	if c.PQContracts {
+		pqcontracts.AddTo(alloc)
+	}
 	alloc[c.Funded] = types.Account{Balance: wei(c.FundedETH)}
 	if c.Faucet != (common.Address{}) {
 		alloc[c.Faucet] = types.Account{Balance: wei(defaultBalanceETH)}

@@ -153,10 +153,17 @@ func (c *Chain) Pay(key *ecdsa.PrivateKey, to common.Address, wei *big.Int, inpu
 // PayAt sends a transaction signed by key, with this nonce.
 func (c *Chain) PayAt(key *ecdsa.PrivateKey, nonce uint64, to common.Address, wei *big.Int, input []byte) {
 	c.t.Helper()
+	c.payWithGas(key, nonce, to, wei, input, 400_000)
+}
+
+func (c *Chain) payWithGas(
+	key *ecdsa.PrivateKey, nonce uint64, to common.Address, wei *big.Int, input []byte, gas uint64,
+) {
+	c.t.Helper()
 	chainID := big.NewInt(SimulatedChainID)
 	tx, err := types.SignNewTx(key, types.LatestSignerForChainID(chainID), &types.DynamicFeeTx{
 		ChainID: chainID, Nonce: nonce, To: &to, Value: wei, Data: input,
-		Gas: 400_000, GasTipCap: big.NewInt(3 * params.GWei), GasFeeCap: big.NewInt(50 * params.GWei),
+		Gas: gas, GasTipCap: big.NewInt(3 * params.GWei), GasFeeCap: big.NewInt(50 * params.GWei),
 	})
 	require.NoError(c.t, err)
 	require.NoError(c.t, c.Client.SendTransaction(c.t.Context(), tx))
