@@ -5828,6 +5828,25 @@ components:
         pubkey: {type: string}
         preview: {$ref: "#/components/schemas/StakePreview"}
         refusal: {type: string, description: Why the validator cannot be converted.}
+    PQPlan:
+      type: object
+      additionalProperties: false
+      description: Says for each validator whether it gets a post-quantum key or is consolidated at Izar.
+      required: [chainId, entries]
+      properties:
+        chainId: {type: integer, format: int64, minimum: 1}
+        entries: {type: array, items: {$ref: "#/components/schemas/PQPlanEntry"}}
+    PQPlanEntry:
+      type: object
+      additionalProperties: false
+      description: A validator with a target is consolidated into it. Any other gets the key of its account.
+      required: [pubkey]
+      properties:
+        pubkey: {type: string}
+        account: {type: integer, format: int64, minimum: 0, maximum: 2147483647, description: "The key's account (ERC-8517). The default is 0."}
+        sweepThreshold: {type: integer, minimum: 0, maximum: 8192, description: "In ETH, from 32. Absent for the chain's default."}
+        target: {type: string, description: The BLS public key of the validator that gets the stake.}
+        effectiveBalance: {type: integer, minimum: 0, maximum: 2048, description: In ETH. It is only informative.}
     WalletTransaction:
       type: object
       description: Parameter of eth_sendTransaction. Numbers are hexadecimal.

@@ -4154,6 +4154,28 @@ type OwnClouds struct {
 	Subject       string `json:"subject"`
 }
 
+// PQPlan Says for each validator whether it gets a post-quantum key or is consolidated at Izar.
+type PQPlan struct {
+	ChainID int64         `json:"chainId"`
+	Entries []PQPlanEntry `json:"entries"`
+}
+
+// PQPlanEntry A validator with a target is consolidated into it. Any other gets the key of its account.
+type PQPlanEntry struct {
+	// Account The key's account (ERC-8517). The default is 0.
+	Account int64 `json:"account,omitempty,omitzero"`
+
+	// EffectiveBalance In ETH. It is only informative.
+	EffectiveBalance int    `json:"effectiveBalance,omitempty,omitzero"`
+	Pubkey           string `json:"pubkey"`
+
+	// SweepThreshold In ETH, from 32. Absent for the chain's default.
+	SweepThreshold int `json:"sweepThreshold,omitempty,omitzero"`
+
+	// Target The BLS public key of the validator that gets the stake.
+	Target string `json:"target,omitempty,omitzero"`
+}
+
 // Pace The leader's limits on new deposits.
 type Pace struct {
 	// MaxPerDay Maximum within 24 hours; 0 is no limit.
