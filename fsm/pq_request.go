@@ -45,6 +45,26 @@ func (v *View) PQValidators() iter.Seq[*fsmpb.PQValidator] {
 	return rowsFrom(v.txn, tablePQValidators, nil)
 }
 
+// indexPQTarget has the validators that consolidate, by their target.
+const indexPQTarget = "target"
+
+func pqTargetOf(row *fsmpb.PQValidator) []byte {
+	return cmp.Or(PQRequestOnChain(row), row.GetIssued().GetRequest()).GetTarget()
+}
+
+func hasPQTarget(row *fsmpb.PQValidator) bool { return len(pqTargetOf(row)) > 0 }
+
+// PQSourcesOf iterates over the validators whose request on the chain names this target. For one
+// without such a request, the last issued request counts, even if sending it has failed.
+func (v *View) PQSourcesOf(target []byte) iter.Seq[*fsmpb.PQValidator] {
+	return rows(v.txn, tablePQValidators, indexPQTarget, target...)
+}
+
+// WatchPQProgress watches all that decides whether a validator gets through the Izar fork.
+func (v *View) WatchPQProgress() Changes {
+	return v.watch(tablePQKeys, tablePQValidators, tablePQChain, tableKeys, tableCredentials, tableStakeChanges)
+}
+
 // PQChain returns how far the leader has read the chain, or nil if it has not begun.
 func (v *View) PQChain() *fsmpb.PQChain { return rowByID(v.txn, tablePQChain, []byte{0}) }
 

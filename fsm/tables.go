@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"encoding/binary"
 	"slices"
 
@@ -402,9 +403,14 @@ var tablePQKeys = declare(tableSpec[*fsmpb.PQKey]{
 })
 
 var tablePQValidators = declare(tableSpec[*fsmpb.PQValidator]{
-	name:    "pq_validators",
-	place:   34,
-	id:      (*fsmpb.PQValidator).GetPubkey,
+	name:  "pq_validators",
+	place: 34,
+	id:    (*fsmpb.PQValidator).GetPubkey,
+	indexes: []index[*fsmpb.PQValidator]{
+		{indexPQTarget, hasPQTarget, func(row *fsmpb.PQValidator) []byte {
+			return append(bytes.Clone(pqTargetOf(row)), row.GetPubkey()...)
+		}},
+	},
 	restore: restoreRule{rows: merged}, // keepPQRequests
 })
 

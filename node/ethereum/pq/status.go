@@ -1,0 +1,204 @@
+package pq
+
+import (
+	"bytes"
+	"cmp"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// State says how far a validator is on its way through the Izar fork. The values are part of the
+// API.
+type State string
+
+// These are the states. A key without a deposit is no validator, and has the empty state.
+const (
+	// NotNeeded is for a validator that is exiting, exited or slashed, or whose key is retired.
+	NotNeeded State = "not-needed"
+	// CannotTakePart is for a validator from which the chain would accept no request now.
+	CannotTakePart State = "cannot-take-part"
+	NoKey          State = "no-key"
+	// Building means that the key is assigned or imported, and that its trees are not stored yet.
+	Building State = "building"
+	Built    State = "built"
+	// InFile means that the request was written for the owner, and is not on the chain.
+	InFile State = "in-file"
+	// Sending means that the funding account is sending the request.
+	Sending State = "sending"
+	// Sent means that the contract has logged a request, which the finalized state does not have.
+	Sent    State = "sent"
+	Ignored State = "ignored"
+	// Registered and Consolidates come from the finalized beacon state alone.
+	Registered   State = "registered"
+	Consolidates State = "consolidates"
+)
+
+// States lists the states in the order in which they are shown.
+var States = []State{
+	Registered, Consolidates, Sent, Sending, InFile, Built, Building, NoKey, Ignored, CannotTakePart, NotNeeded,
+}
+
+// IsFinal reports whether the finalized beacon state has the validator's last request.
+func (s State) IsFinal() bool { return s == Registered || s == Consolidates }
+
+// LacksFinal reports whether Izar would exit the validator, or may do so, although it is in use.
+func (s State) LacksFinal() bool { return s != "" && s != NotNeeded && !s.IsFinal() }
+
+// Status is where one validator stands.
+type Status struct {
+	State State
+	// Request is the request to which the state refers, or nil.
+	Request *fsmpb.PQRequest
+	// Problem is the gravest problem, or nil. Detail completes its text, and can be empty. It names
+	// only what the chain shows to everyone, or what belongs to the validator's pool.
+	Problem *Problem
+	Detail  string
+}
+
+// IsReady reports whether the validator's stake gets through Izar without any further step.
+func (s Status) IsReady() bool {
+	return s.State.IsFinal() && (s.Problem == nil || s.Problem == ReplacementIgnored)
+}
+
+// IsMissing reports whether the validator is in use, and not ready.
+func (s Status) IsMissing() bool { return s.State != "" && s.State != NotNeeded && !s.IsReady() }
+
+// ProblemText says what is wrong, worded like an error. It is empty without a problem.
+func (s Status) ProblemText() string {
+	switch {
+	case s.Problem == nil:
+		return ""
+	case s.Detail == "":
+		return s.Problem.Text
+	}
+	return s.Problem.Text + " (" + s.Detail + ")"
+}
+
+// StatusOf returns where a validator stands. For many validators, use one [Judge].
+func StatusOf(view *fsm.View, k *fsmpb.Key) Status { return NewJudge(view).StatusOf(k) }
+
+// Judge gives the validators of one view their status. It is not safe for concurrent use.
+type Judge struct {
+	view *fsm.View
+	// incoming has the stake of each target's sources in gwei, once it has been summed up.
+	incoming map[string]uint64
+}
+
+// NewJudge returns a judge of the view.
+func NewJudge(view *fsm.View) *Judge { return &Judge{view: view, incoming: make(map[string]uint64)} }
+
+// StatusOf returns where a validator stands.
+func (j *Judge) StatusOf(k *fsmpb.Key) Status {
+	switch {
+	case !hasDeposit(k):
+		return Status{}
+	case k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED, isEnding(k):
+		return Status{State: NotNeeded}
+	}
+	row := j.view.PQValidator(k.GetPubkey())
+	s := j.stateOfRequest(row)
+	if s.State == "" {
+		return j.withoutRequest(k)
+	}
+	if request := DecidingRequest(j.view, row); len(request.GetTarget()) > 0 {
+		s.Problem, s.Detail = j.problemOfConsolidation(k, request.GetTarget(), fsm.PQRequestOnChain(row) != nil)
+	} else if request != nil {
+		s.Problem = j.problemOfKey(k, request)
+	}
+	ignored := row.GetSent().GetIgnored()
+	switch {
+	case s.State == Ignored:
+		s.Problem, s.Detail = RequestIgnored, ignored
+	case s.Problem == nil && s.State.IsFinal() && ignored != "" && !proto.Equal(s.Request, row.GetSent().GetRequest()):
+		s.Problem, s.Detail = ReplacementIgnored, ignored
+	}
+	return s
+}
+
+// DecidingRequest returns the request by which a validator's problems are judged, or nil. What the
+// chain has comes first, because a replacement may never be sent. The row may be nil.
+func DecidingRequest(view *fsm.View, row *fsmpb.PQValidator) *fsmpb.PQRequest {
+	if onChain := fsm.PQRequestOnChain(row); onChain != nil {
+		return onChain
+	}
+	return cmp.Or(view.PQRequestInFlight(row), fsm.PQRequestInFile(row))
+}
+
+// stateOfRequest returns the empty state if the validator has no request. A request that replaces a
+// final one voids it until the replacement is final too, so it decides the state. A file does not.
+func (j *Judge) stateOfRequest(row *fsmpb.PQValidator) Status {
+	if row == nil {
+		return Status{}
+	}
+	inFlight := j.view.PQRequestInFlight(row)
+	onChain := fsm.PQRequestOnChain(row)
+	switch {
+	case inFlight != nil && !proto.Equal(inFlight, onChain):
+		return Status{State: Sending, Request: inFlight}
+	case onChain != row.GetRegistered() && !proto.Equal(onChain, row.GetRegistered()):
+		return Status{State: Sent, Request: onChain}
+	case len(onChain.GetTarget()) > 0:
+		return Status{State: Consolidates, Request: onChain}
+	case onChain != nil:
+		return Status{State: Registered, Request: onChain}
+	case fsm.PQRequestInFile(row) != nil:
+		return Status{State: InFile, Request: fsm.PQRequestInFile(row)}
+	case row.GetSent() != nil:
+		return Status{State: Ignored, Request: row.GetSent().GetRequest()}
+	}
+	return Status{}
+}
+
+func (j *Judge) withoutRequest(k *fsmpb.Key) Status {
+	key := j.view.PQKeyOf(k.GetPubkey())
+	switch credentials := j.view.CurrentCredentials(k); {
+	case len(credentials) > 0 && credentials[0] == 0:
+		return Status{State: CannotTakePart, Problem: BLSCredentials}
+	case fsm.HasPQSecret(key) && key.GetTrees() != nil:
+		return Status{State: Built}
+	case fsm.HasPQSecret(key):
+		return Status{State: Building}
+	case k.GetValidatorStatus() == "":
+		return Status{State: CannotTakePart, Problem: NotOnChain}
+	}
+	return Status{State: NoKey}
+}
+
+func (j *Judge) problemOfKey(k *fsmpb.Key, request *fsmpb.PQRequest) *Problem {
+	key := j.view.PQKeyOf(k.GetPubkey())
+	trees := key.GetTrees()
+	switch {
+	case trees == nil || !bytes.Equal(trees.GetPublicKey(), request.GetPublicKey()):
+		return KeyMissing
+	case !bytes.Equal(trees.GetVrfRoot(), request.GetVrfRoot()):
+		return VRFRootDiffers
+	case !fsm.HasPQSecret(key):
+		return KeyMissing
+	}
+	return nil
+}
+
+// hasDeposit reports whether the key is a validator, or is about to become one.
+func hasDeposit(k *fsmpb.Key) bool {
+	if k.GetValidatorStatus() != "" {
+		return true
+	}
+	state, check := k.GetState(), k.GetDepositCheck()
+	isUnpaid := state == fsmpb.KeyState_KEY_STATE_GENERATED || state == fsmpb.KeyState_KEY_STATE_OFFERED
+	isNotFound := check == fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING || check == fsmpb.DepositCheck_DEPOSIT_CHECK_WAIVED
+	return !isUnpaid && !isNotFound
+}
+
+// isEnding reports whether the chain has shown the validator as exiting, exited or slashed. The key
+// may be nil.
+func isEnding(k *fsmpb.Key) bool {
+	switch k.GetValidatorStatus() {
+	case "", "pending_initialized", "pending_queued", "active_ongoing":
+		reason := k.GetRetiredReason()
+		return reason == fsm.RetiredExited || reason == fsm.RetiredSlashed || reason == fsm.RetiredWithdrawn
+	}
+	return true
+}
