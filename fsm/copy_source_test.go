@@ -28,6 +28,7 @@ var partialCopies = map[string]string{
 	"createToken: Token":          "Cloud User Pod MaxKeys Pools ExtendedWallMs Allowance Suspended Revoked",
 	"endRestoreQuarantine: Proof": "Second Check ActiveEpoch RanElsewhere",
 	"keepAccounts: Account":       "Stop ResumedNonce GivenUp UnknownForks",
+	"knownOrNew: PQKey":           "Account Sealed Trees Requested Replaced",
 	"nameOnly: Pod":               "Uid",
 	"openAccount: Account":        "Stop ResumedNonce GivenUp UnknownForks",
 	"recordProof: Proof":          "Check ActiveEpoch RanElsewhere",

@@ -90,15 +90,7 @@ func (v *View) PQRequestInFlight(row *fsmpb.PQValidator) *fsmpb.PQRequest {
 
 // PQRequestInFile returns the request that was written for the owner, and that the chain does not
 // show yet. Otherwise it returns nil.
-func PQRequestInFile(row *fsmpb.PQValidator) *fsmpb.PQRequest {
-	issued := row.GetIssued()
-	isShown := proto.Equal(issued.GetRequest(), row.GetSent().GetRequest()) ||
-		proto.Equal(issued.GetRequest(), row.GetRegistered())
-	if issued.GetStakeChange() != "" || isShown {
-		return nil
-	}
-	return issued.GetRequest()
-}
+func PQRequestInFile(row *fsmpb.PQValidator) *fsmpb.PQRequest { return row.GetIssued().GetInFile() }
 
 // ExpectedPQRequest returns the request that will count if all goes well, or nil if there is none.
 func (v *View) ExpectedPQRequest(row *fsmpb.PQValidator) *fsmpb.PQRequest {
@@ -186,8 +178,9 @@ func (v *View) refuseOrder(c *fsmpb.IssuePQRequests, o *fsmpb.PQOrder, earlier m
 	}
 	targetRow := v.PQValidator(request.GetTarget())
 	ofTarget := cmp.Or(earlier[string(request.GetTarget())], v.ExpectedPQRequest(targetRow))
-	if sends && earlier[string(request.GetTarget())] == nil && PQRequestInFile(targetRow) != nil {
-		ofTarget = PQRequestOnChain(targetRow)
+	if sends {
+		// Nobody may ever send a file.
+		ofTarget = cmp.Or(earlier[string(request.GetTarget())], v.PQRequestInFlight(targetRow), PQRequestOnChain(targetRow))
 	}
 	return v.refuseTarget(k, request.GetTarget(), ofTarget)
 }
@@ -260,10 +253,11 @@ func (v *View) RefusePQChange(s *fsmpb.StakeChange) *Refusal {
 
 func (w pqTxn) issue(c *fsmpb.IssuePQRequests, o *fsmpb.PQOrder) {
 	row := w.mutableValidator(o.GetPubkey())
-	issued := &fsmpb.IssuedPQRequest{Request: o.GetRequest(), WallMs: w.cmd.GetWallMs()}
+	issued := &fsmpb.IssuedPQRequest{Request: o.GetRequest(), WallMs: w.cmd.GetWallMs(), InFile: o.GetRequest()}
 	way := "written to a file"
 	if len(c.GetAccount()) > 0 {
 		issued.StakeChange = w.deposits().planPQChange(c, o)
+		issued.InFile = PQRequestInFile(row)
 		way = issued.GetStakeChange()
 	} else if proto.Equal(PQRequestInFile(row), o.GetRequest()) {
 		return
@@ -301,6 +295,9 @@ func (w pqTxn) observeRequests(c *fsmpb.ObservePQRequests) Result {
 		if seen.GetRegistered() != nil && !proto.Equal(seen.GetRegistered(), row.GetRegistered()) {
 			finalized++
 		}
+		if hasArrived(row, seen, row.GetIssued().GetRequest()) || hasArrived(row, seen, PQRequestInFile(row)) {
+			row.Issued.InFile = nil
+		}
 		row.Sent, row.Registered, row.AsTarget = seen.GetSent(), seen.GetRegistered(), seen.GetAsTarget()
 		mustInsert(w.txn, tablePQValidators, row)
 	}
@@ -311,4 +308,12 @@ func (w pqTxn) observeRequests(c *fsmpb.ObservePQRequests) Result {
 		w.record(auditaction.PQObserve, "", plural(finalized, "validator"))
 	}
 	return Result{}
+}
+
+// hasArrived reports whether an observation is the first to show a request, which may be nil.
+func hasArrived(row, seen *fsmpb.PQValidator, request *fsmpb.PQRequest) bool {
+	isNewLog := seen.GetSent().GetBlockNumber() != row.GetSent().GetBlockNumber()
+	isLogged := isNewLog && proto.Equal(request, seen.GetSent().GetRequest())
+	isFinal := proto.Equal(request, seen.GetRegistered()) && !proto.Equal(request, row.GetRegistered())
+	return request != nil && (isLogged || isFinal)
 }

@@ -112,7 +112,7 @@ var secondGuards = map[string]brokenRule{
 
 func brokenBuilds() brokenbuild.Set {
 	set := brokenbuild.Set{}
-	for _, guards := range []map[string]brokenRule{brokenRules, secondGuards} {
+	for _, guards := range []map[string]brokenRule{brokenRules, secondGuards, brokenPQRules} {
 		for rule, b := range guards {
 			set[rule] = append(set[rule], brokenbuild.Replace(b.file, b.from, b.to))
 		}

@@ -19159,7 +19159,9 @@ type IssuedPQRequest struct {
 	Request *PQRequest             `protobuf:"bytes,1,opt,name=request,proto3" json:"request,omitempty"`
 	WallMs  int64                  `protobuf:"varint,2,opt,name=wall_ms,json=wallMs,proto3" json:"wall_ms,omitempty"`
 	// The ID of the StakeChange that sends it. It is empty if the request was written to a file.
-	StakeChange   string `protobuf:"bytes,3,opt,name=stake_change,json=stakeChange,proto3" json:"stake_change,omitempty"`
+	StakeChange string `protobuf:"bytes,3,opt,name=stake_change,json=stakeChange,proto3" json:"stake_change,omitempty"`
+	// The last request that was written to a file, until the chain shows it or this request.
+	InFile        *PQRequest `protobuf:"bytes,4,opt,name=in_file,json=inFile,proto3" json:"in_file,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -19213,6 +19215,13 @@ func (x *IssuedPQRequest) GetStakeChange() string {
 		return x.StakeChange
 	}
 	return ""
+}
+
+func (x *IssuedPQRequest) GetInFile() *PQRequest {
+	if x != nil {
+		return x.InFile
+	}
+	return nil
 }
 
 type SentPQRequest struct {
@@ -21623,11 +21632,12 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
 	"registered\x18\x04 \x01(\v2\x1c.keysteward.fsm.v1.PQRequestB\x04\x80\xb5\x18\x0fR\n" +
 	"registered\x12>\n" +
-	"\tas_target\x18\x05 \x01(\v2\x1b.keysteward.fsm.v1.PQTargetB\x04\x80\xb5\x18\x0fR\basTarget\"\x97\x01\n" +
+	"\tas_target\x18\x05 \x01(\v2\x1b.keysteward.fsm.v1.PQTargetB\x04\x80\xb5\x18\x0fR\basTarget\"\xd4\x01\n" +
 	"\x0fIssuedPQRequest\x12<\n" +
 	"\arequest\x18\x01 \x01(\v2\x1c.keysteward.fsm.v1.PQRequestB\x04\x80\xb5\x18\x0fR\arequest\x12\x1d\n" +
 	"\awall_ms\x18\x02 \x01(\x03B\x04\x80\xb5\x18\x0fR\x06wallMs\x12'\n" +
-	"\fstake_change\x18\x03 \x01(\tB\x04\x80\xb5\x18\x0fR\vstakeChange\"\xf3\x01\n" +
+	"\fstake_change\x18\x03 \x01(\tB\x04\x80\xb5\x18\x0fR\vstakeChange\x12;\n" +
+	"\ain_file\x18\x04 \x01(\v2\x1c.keysteward.fsm.v1.PQRequestB\x04\x80\xb5\x18\x0fR\x06inFile\"\xf3\x01\n" +
 	"\rSentPQRequest\x12<\n" +
 	"\arequest\x18\x01 \x01(\v2\x1c.keysteward.fsm.v1.PQRequestB\x04\x80\xb5\x18\x0fR\arequest\x12 \n" +
 	"\bcontract\x18\x02 \x01(\fB\x04\x80\xb5\x18\x0fR\bcontract\x12'\n" +
@@ -22321,26 +22331,27 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	215, // 308: keysteward.fsm.v1.PQValidator.registered:type_name -> keysteward.fsm.v1.PQRequest
 	219, // 309: keysteward.fsm.v1.PQValidator.as_target:type_name -> keysteward.fsm.v1.PQTarget
 	215, // 310: keysteward.fsm.v1.IssuedPQRequest.request:type_name -> keysteward.fsm.v1.PQRequest
-	215, // 311: keysteward.fsm.v1.SentPQRequest.request:type_name -> keysteward.fsm.v1.PQRequest
-	211, // 312: keysteward.fsm.v1.AssignPQKeys.keys:type_name -> keysteward.fsm.v1.PQKey
-	211, // 313: keysteward.fsm.v1.ImportPQKey.key:type_name -> keysteward.fsm.v1.PQKey
-	214, // 314: keysteward.fsm.v1.StorePQTrees.trees:type_name -> keysteward.fsm.v1.PQTrees
-	225, // 315: keysteward.fsm.v1.IssuePQRequests.orders:type_name -> keysteward.fsm.v1.PQOrder
-	215, // 316: keysteward.fsm.v1.PQOrder.request:type_name -> keysteward.fsm.v1.PQRequest
-	216, // 317: keysteward.fsm.v1.ObservePQRequests.validators:type_name -> keysteward.fsm.v1.PQValidator
-	220, // 318: keysteward.fsm.v1.ObservePQRequests.chain:type_name -> keysteward.fsm.v1.PQChain
-	185, // 319: keysteward.fsm.v1.Identities.UsersEntry.value:type_name -> keysteward.fsm.v1.Identity
-	240, // 320: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
-	240, // 321: keysteward.fsm.v1.side:extendee -> google.protobuf.FieldOptions
-	240, // 322: keysteward.fsm.v1.payment:extendee -> google.protobuf.FieldOptions
-	241, // 323: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	0,   // 324: keysteward.fsm.v1.side:type_name -> keysteward.fsm.v1.Side
-	1,   // 325: keysteward.fsm.v1.payment:type_name -> keysteward.fsm.v1.Payment
-	326, // [326:326] is the sub-list for method output_type
-	326, // [326:326] is the sub-list for method input_type
-	324, // [324:326] is the sub-list for extension type_name
-	320, // [320:324] is the sub-list for extension extendee
-	0,   // [0:320] is the sub-list for field type_name
+	215, // 311: keysteward.fsm.v1.IssuedPQRequest.in_file:type_name -> keysteward.fsm.v1.PQRequest
+	215, // 312: keysteward.fsm.v1.SentPQRequest.request:type_name -> keysteward.fsm.v1.PQRequest
+	211, // 313: keysteward.fsm.v1.AssignPQKeys.keys:type_name -> keysteward.fsm.v1.PQKey
+	211, // 314: keysteward.fsm.v1.ImportPQKey.key:type_name -> keysteward.fsm.v1.PQKey
+	214, // 315: keysteward.fsm.v1.StorePQTrees.trees:type_name -> keysteward.fsm.v1.PQTrees
+	225, // 316: keysteward.fsm.v1.IssuePQRequests.orders:type_name -> keysteward.fsm.v1.PQOrder
+	215, // 317: keysteward.fsm.v1.PQOrder.request:type_name -> keysteward.fsm.v1.PQRequest
+	216, // 318: keysteward.fsm.v1.ObservePQRequests.validators:type_name -> keysteward.fsm.v1.PQValidator
+	220, // 319: keysteward.fsm.v1.ObservePQRequests.chain:type_name -> keysteward.fsm.v1.PQChain
+	185, // 320: keysteward.fsm.v1.Identities.UsersEntry.value:type_name -> keysteward.fsm.v1.Identity
+	240, // 321: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
+	240, // 322: keysteward.fsm.v1.side:extendee -> google.protobuf.FieldOptions
+	240, // 323: keysteward.fsm.v1.payment:extendee -> google.protobuf.FieldOptions
+	241, // 324: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	0,   // 325: keysteward.fsm.v1.side:type_name -> keysteward.fsm.v1.Side
+	1,   // 326: keysteward.fsm.v1.payment:type_name -> keysteward.fsm.v1.Payment
+	327, // [327:327] is the sub-list for method output_type
+	327, // [327:327] is the sub-list for method input_type
+	325, // [325:327] is the sub-list for extension type_name
+	321, // [321:325] is the sub-list for extension extendee
+	0,   // [0:321] is the sub-list for field type_name
 }
 
 func init() { file_fsm_fsmpb_fsm_proto_init() }

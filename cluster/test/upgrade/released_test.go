@@ -132,14 +132,13 @@ func restoreReleasedBackup(t *testing.T, from release) {
 	c.must("restore", from.file(backupFile), "--replace-cluster", empty.ClusterID, "--yes")
 	c.confirmRestore()
 	// Members, clouds' keys, and values that depend on the time of the restore differ. The recorded
-	// leader can still have shown why deposits waited before they were resumed. A fee recipient
-	// that was rejected before the backup is no longer offered as the backup's version.
+	// leader can still have shown why deposits waited before they were resumed.
 	others := regexp.MustCompile(`^\./v1/(cluster|seal|restore|` +
 		`audit)\.|\.(fence|since|time|revision|generation|requestName|commonName)$` +
-		`|\.(instance|statusctxid|resources\[\d\]\.name)$|^\./v1/deposits\.waiting$` +
-		`|\.backupSpec\.feeRecipient$`)
+		`|\.(instance|statusctxid|resources\[\d\]\.name)$|^\./v1/deposits\.waiting$`)
 	restored := readAnswers(t, from.file(restoredFile))
 	dropPausesFromAfterTheBackup(restored)
+	dropRejectedFeeRecipients(restored)
 	c.requireSameAnswers(c.nodes.APIs()[0], restored, runtimeValues, waitReason, displayText, others)
 	require.Equal(t, history(t, restored), history(t, readAll(t, c.nodes.APIs()[0], c.nodes.AdminToken())))
 	c.must("audit", "verify")
@@ -176,6 +175,20 @@ func dropPausesFromAfterTheBackup(a answers) {
 	for _, k := range keys {
 		if key, _ := k.(map[string]any); isLater(key["pause"]) {
 			delete(key, "pause")
+		}
+	}
+}
+
+// dropRejectedFeeRecipients gives the backup's version of each pool the address that the pool pays.
+// The releases offered an address there that an operator had rejected before the backup.
+func dropRejectedFeeRecipients(a answers) {
+	page, _ := a["/v1/pools"].(map[string]any)
+	pools, _ := page["pools"].([]any)
+	for _, p := range pools {
+		pool, _ := p.(map[string]any)
+		spec, _ := pool["spec"].(map[string]any)
+		if saved, _ := pool["backupSpec"].(map[string]any); saved["feeRecipient"] != nil {
+			saved["feeRecipient"] = spec["feeRecipient"]
 		}
 	}
 }
