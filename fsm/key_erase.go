@@ -16,7 +16,9 @@ import (
 //   - A secret is erased only if the key's stake is withdrawn, or if an operator has confirmed that
 //     the keystore of its latest export was opened.
 //
-// restore_erasures.go keeps a key erased when an older backup is restored.
+// The imported seeds of a validator's post-quantum keys are erased by the same command and rules,
+// even if its BLS key is derived. restore_erasures.go keeps a secret erased when an older backup
+// is restored.
 
 // MaxErasedKeys is the maximum number of keys in one EraseKeys command.
 const MaxErasedKeys = 1000
@@ -52,12 +54,13 @@ func (w keyTxn) eraseKeys(c *fsmpb.EraseKeys) Result {
 	}
 	for _, pubkey := range c.GetPubkeys() {
 		k := w.key(pubkey)
-		if IsErased(k) {
-			continue
-		}
 		detail := "its stake is withdrawn"
 		if !IsWithdrawn(k) {
 			detail = "the keystore of export " + k.GetRetiredDetail() + " was confirmed as opened"
+		}
+		w.pq().eraseSeeds(pubkey, detail)
+		if !hasCiphertext(k) {
+			continue
 		}
 		w.erase(k, &fsmpb.Erasure{Pubkey: k.GetPubkey(), WallMs: w.cmd.GetWallMs(), Fence: w.meta.GetFence()})
 		w.record(auditaction.KeyErase, hexName(pubkey), detail)
@@ -72,9 +75,9 @@ func (w keyTxn) checkErasure(pubkey []byte, openedExports []string) *Refusal {
 	switch {
 	case k == nil:
 		return refuseKeyUnknown(name)
-	case !k.GetImported():
+	case !w.view().HadOwnSecret(k):
 		return refuseErasureOfDerived(name)
-	case IsErased(k), IsWithdrawn(k):
+	case !w.view().HasOwnSecret(k), IsWithdrawn(k):
 		return nil
 	case w.view().AwaitsExit(k):
 		return refuseErasureDuringExit(name)
@@ -85,10 +88,23 @@ func (w keyTxn) checkErasure(pubkey []byte, openedExports []string) *Refusal {
 	case w.isImportUndone(k):
 		// The key was in use here after this export, whose keystore may have been destroyed since.
 		return refuseErasureAfterUndoneImport(name)
+	case w.view().HasUnexportedSeed(k):
+		return refusePQSeedUnexported(name)
 	case !slices.Contains(openedExports, k.GetRetiredDetail()):
 		return refuseErasureUnconfirmed(name, k.GetRetiredDetail())
 	}
 	return nil
+}
+
+// HasOwnSecret reports whether the cluster has a secret of the validator that an erasure would
+// remove: its imported key, or the imported seed of a post-quantum key.
+func (v *View) HasOwnSecret(k *fsmpb.Key) bool {
+	return hasCiphertext(k) || v.hasPQKeyWith(k, hasSealedSeed)
+}
+
+// HadOwnSecret is like [View.HasOwnSecret], but also counts the secrets that are erased.
+func (v *View) HadOwnSecret(k *fsmpb.Key) bool {
+	return k.GetImported() || v.HasOwnSecret(k) || v.hasPQKeyWith(k, IsSeedErased)
 }
 
 // AwaitsExit reports whether the cluster was asked to end the key's validator, and has not seen

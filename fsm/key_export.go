@@ -20,6 +20,7 @@ func (w keyTxn) exportKeys(c *fsmpb.ExportKeys) Result {
 	for _, pubkey := range c.GetPubkeys() {
 		w.retireExported(retired, w.key(pubkey), c.GetExportId())
 		w.recordExport(w.key(pubkey), c.GetExportId())
+		w.pq().markExported(pubkey, c)
 	}
 	w.detachRetiredKeys(retired)
 	w.assignKeys()

@@ -264,6 +264,7 @@ func (w pqTxn) importKey(c *fsmpb.ImportPQKey) Result {
 	stored.UsedLeaves = mergeLeaves(stored.GetUsedLeaves(), k.GetUsedLeaves(), []*fsmpb.LeafRange{proofLeaf})
 	if !HasPQSecret(stored) {
 		stored.Sealed = k.GetSealed()
+		stored.ErasureSteps += stored.GetErasureSteps() % 2
 	}
 	if !proto.Equal(stored, w.view().PQKeyOf(k.GetPubkey())) {
 		w.makePresent(stored)

@@ -17,6 +17,7 @@ var (
 	refusePQOwnerMissing   = reason1(WrongState, "pq-owner-missing", "key", "")
 	refusePQPoolDiffers    = reason2(WrongState, "pq-pool-differs", "key target", "")
 	refusePQReplaces       = reason1(WrongState, "pq-replaces", "key", "")
+	refusePQSeedUnexported = reason1(WrongState, "pq-seed-unexported", "key", "")
 	refusePQSentAlready    = reason1(WrongState, "pq-sent-already", "key", "")
 	refusePQTargetHasNoKey = reason2(WrongState, "pq-target-has-no-key", "key target", "")
 	refusePQTreesDiffer    = reason1(WrongState, "pq-trees-differ", "key", "")

@@ -44,13 +44,76 @@ func (w restoreTxn) carryErasures(backup *View, old *entryTxn) {
 	w.keys().detachRetiredKeys(retired)
 }
 
-// KeptErased iterates over the keys that are erased, although the backup of the last restore has
-// their secrets.
+// carrySeedErasures does for the imported seeds of post-quantum keys what carryErasures does for
+// keys. It runs after keepPQKeys, which has added the rows that the backup lacks.
+func (w restoreTxn) carrySeedErasures(old *entryTxn) {
+	for was := range old.view().PQKeys() {
+		saved := w.view().PQKey(was.GetParameter())
+		if saved.GetErasureSteps() >= was.GetErasureSteps() {
+			continue
+		}
+		k := proto.CloneOf(saved)
+		k.ErasureSteps = was.GetErasureSteps()
+		if IsSeedErased(k) && hasSealedSeed(k) {
+			k.Sealed = nil
+			k.ErasedInRestore = w.meta.GetRestore().GetNumber()
+			w.record(auditaction.PQErase, hexName(k.GetPubkey()),
+				"key "+hexName(k.GetParameter())+": it was erased before the restore")
+		}
+		w.pq().putPQKey(k)
+	}
+}
+
+// KeptErased iterates over the validators whose key or imported seed is erased, although the backup
+// of the last restore has it.
 func (v *View) KeptErased() iter.Seq[[]byte] {
 	number := v.Meta().GetRestore().GetNumber()
 	return func(yield func([]byte) bool) {
+		isFirst := firstTimes()
 		for erasure := range v.Erasures() {
-			if number > 0 && erasure.GetRestore() == number && !yield(erasure.GetPubkey()) {
+			isKept := number > 0 && erasure.GetRestore() == number
+			if isKept && isFirst(erasure.GetPubkey()) && !yield(erasure.GetPubkey()) {
+				return
+			}
+		}
+		for k := range v.PQKeys() {
+			isKept := IsSeedErased(k) && number > 0 && k.GetErasedInRestore() == number
+			if isKept && isFirst(k.GetPubkey()) && !yield(k.GetPubkey()) {
+				return
+			}
+		}
+	}
+}
+
+// firstTimes returns a function that reports whether it gets a public key for the first time.
+func firstTimes() func(pubkey []byte) bool {
+	seen := make(map[string]bool)
+	return func(pubkey []byte) bool {
+		isFirst := !seen[string(pubkey)]
+		seen[string(pubkey)] = true
+		return isFirst
+	}
+}
+
+// DiscardedSeeds iterates over the validators that have an imported post-quantum seed in this
+// state, and would lose it with the restored one.
+func (v *View) DiscardedSeeds(restored *View) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		isFirst := firstTimes()
+		for k := range rows(v.txn, tablePQKeys, indexDataKeyVersion) {
+			if !HasPQSecret(restored.PQKey(k.GetParameter())) && isFirst(k.GetPubkey()) && !yield(k.GetPubkey()) {
+				return
+			}
+		}
+	}
+}
+
+// LostSeeds iterates over the validators whose present post-quantum key has lost its seed through a
+// restore, and has not been imported since.
+func (v *View) LostSeeds() iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for k := range v.PQKeys() {
+			if !HasPQSecret(k) && !IsSeedErased(k) && !k.GetReplaced() && !yield(k.GetPubkey()) {
 				return
 			}
 		}

@@ -86,6 +86,9 @@ func (w restoreTxn) rewind(c *fsmpb.FinishRestore, backup *View, old *entryTxn) 
 		w.keepLostKeys(old)
 	}
 	w.keepPQKeys(old)
+	if sameCluster {
+		w.carrySeedErasures(old)
+	}
 	w.keepPQRequests(old, sameCluster)
 	w.rewindClouds()
 	w.recordRevertedAddresses(old)

@@ -239,7 +239,7 @@ func (w sealTxn) storeReencrypted(c *fsmpb.Reseal) Result {
 			return Result{Refusal: refuseCiphertextVersionNotCurrent(DataKeyVersion(r.GetSealed()),
 				w.meta.GetSeal().GetCurrentVersion())}
 		}
-		if len(r.GetPubkey()) > 0 && len(r.GetSealed()) > maxEncryptedKeyBytes {
+		if len(r.GetPubkey())+len(r.GetPqParameter()) > 0 && len(r.GetSealed()) > maxEncryptedKeyBytes {
 			return Result{Refusal: refuseCiphertextInvalid(len(r.GetSealed()))}
 		}
 	}
@@ -275,6 +275,9 @@ func (w sealTxn) storeReencryptedSecret(r *fsmpb.Resealed) bool {
 	if r.GetKubernetesCluster() != "" || r.GetCloud() != "" {
 		return w.storeReencryptedObject(r, same)
 	}
+	if len(r.GetPqParameter()) > 0 {
+		return w.storeReencryptedSeed(r, same)
+	}
 	old := w.key(r.GetPubkey())
 	if !same(old.GetSealed()) {
 		return false
@@ -282,6 +285,18 @@ func (w sealTxn) storeReencryptedSecret(r *fsmpb.Resealed) bool {
 	k := copyKey(old)
 	k.Sealed = r.GetSealed()
 	w.putKey(k)
+	return true
+}
+
+// storeReencryptedSeed replaces the ciphertext of a post-quantum key's account seed.
+func (w sealTxn) storeReencryptedSeed(r *fsmpb.Resealed, same func([]byte) bool) bool {
+	old := w.view().PQKey(r.GetPqParameter())
+	if !same(old.GetSealed()) {
+		return false
+	}
+	k := proto.CloneOf(old)
+	k.Sealed = r.GetSealed()
+	w.pq().putPQKey(k)
 	return true
 }
 
@@ -319,6 +334,17 @@ func (w sealTxn) storeReencryptedObject(r *fsmpb.Resealed, same func([]byte) boo
 func (v *View) EncryptedBelow(version uint32) iter.Seq[*fsmpb.Key] {
 	return func(yield func(*fsmpb.Key) bool) {
 		for k := range rows(v.txn, tableKeys, indexDataKeyVersion) {
+			if DataKeyVersion(k.GetSealed()) >= version || !yield(k) {
+				return
+			}
+		}
+	}
+}
+
+// PQKeysEncryptedBelow is [View.EncryptedBelow] for the imported seeds of post-quantum keys.
+func (v *View) PQKeysEncryptedBelow(version uint32) iter.Seq[*fsmpb.PQKey] {
+	return func(yield func(*fsmpb.PQKey) bool) {
+		for k := range rows(v.txn, tablePQKeys, indexDataKeyVersion) {
 			if DataKeyVersion(k.GetSealed()) >= version || !yield(k) {
 				return
 			}

@@ -109,5 +109,5 @@ type sealTxn struct{ *entryTxn }
 type tokenTxn struct{ *entryTxn }
 
 // pqTxn has the post-quantum keys and the requests that register them. To restores, it offers
-// putPQKey and makePresent.
+// putPQKey and makePresent. To keys, it offers markExported and eraseSeeds.
 type pqTxn struct{ *entryTxn }

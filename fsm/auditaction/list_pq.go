@@ -9,6 +9,12 @@ var (
 	PQImport = declare("pq.import", Plain, Keys, KeyViewers,
 		"Post-quantum key imported", "A post-quantum key was imported for key {object}").
 		forRow("%d post-quantum keys were imported")
+	PQExport = declare("pq.export", Disclosure, Keys, KeyViewers,
+		"Post-quantum key exported", "The post-quantum key of key {object} was exported").
+		forRow("%d post-quantum keys were exported")
+	PQErase = declare("pq.erase", Plain, Keys, KeyViewers,
+		"Account seed erased", "The imported post-quantum account seed of key {object} was erased").
+		forRow("%d imported post-quantum account seeds were erased")
 	PQStore = declare("pq.store", Plain, Keys, KeyViewers,
 		"Post-quantum key stored", "The post-quantum key of key {object} was checked and stored").
 		forRow("%d post-quantum keys were checked and stored")

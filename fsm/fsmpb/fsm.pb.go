@@ -5233,7 +5233,9 @@ type Resealed struct {
 	// follows.
 	Cloud string `protobuf:"bytes,11,opt,name=cloud,proto3" json:"cloud,omitempty"`
 	// The cluster provider whose connection to rsync is encrypted.
-	Provider      string `protobuf:"bytes,12,opt,name=provider,proto3" json:"provider,omitempty"`
+	Provider string `protobuf:"bytes,12,opt,name=provider,proto3" json:"provider,omitempty"`
+	// The first half of the post-quantum key whose account seed is encrypted.
+	PqParameter   []byte `protobuf:"bytes,13,opt,name=pq_parameter,json=pqParameter,proto3" json:"pq_parameter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5315,6 +5317,13 @@ func (x *Resealed) GetProvider() string {
 		return x.Provider
 	}
 	return ""
+}
+
+func (x *Resealed) GetPqParameter() []byte {
+	if x != nil {
+		return x.PqParameter
+	}
+	return nil
 }
 
 // InstallSeed stores the encrypted seed. Repeating it with the same fingerprint changes
@@ -7254,7 +7263,9 @@ type ExportKeys struct {
 	// If set, keys are taken from pods that use the remote signer.
 	Force bool `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`
 	// The caller confirms that the copy from an earlier export is destroyed.
-	Again         bool `protobuf:"varint,4,opt,name=again,proto3" json:"again,omitempty"`
+	Again bool `protobuf:"varint,4,opt,name=again,proto3" json:"again,omitempty"`
+	// The first halves of those post-quantum keys of the validators whose seeds the caller gets too.
+	PqParameters  [][]byte `protobuf:"bytes,5,rep,name=pq_parameters,json=pqParameters,proto3" json:"pq_parameters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7315,6 +7326,13 @@ func (x *ExportKeys) GetAgain() bool {
 		return x.Again
 	}
 	return false
+}
+
+func (x *ExportKeys) GetPqParameters() [][]byte {
+	if x != nil {
+		return x.PqParameters
+	}
+	return nil
 }
 
 // EraseKeys removes the secrets of imported keys. If one key is refused, none is erased.
@@ -18689,9 +18707,16 @@ type PQKey struct {
 	// A request with this key has left the cluster.
 	Requested bool `protobuf:"varint,12,opt,name=requested,proto3" json:"requested,omitempty"`
 	// The validator has another key now.
-	Replaced      bool `protobuf:"varint,13,opt,name=replaced,proto3" json:"replaced,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Replaced bool `protobuf:"varint,13,opt,name=replaced,proto3" json:"replaced,omitempty"`
+	// The ID of its validator's latest export, if that export has included this key.
+	ExportId string `protobuf:"bytes,20,opt,name=export_id,json=exportId,proto3" json:"export_id,omitempty"`
+	// It grows with each erasure of the imported seed, and with each import after one. So it is odd
+	// while the seed is erased, and of two states the one with the higher number is the later.
+	ErasureSteps uint32 `protobuf:"varint,21,opt,name=erasure_steps,json=erasureSteps,proto3" json:"erasure_steps,omitempty"`
+	// The number of the last restore whose backup had the erased seed.
+	ErasedInRestore uint64 `protobuf:"varint,22,opt,name=erased_in_restore,json=erasedInRestore,proto3" json:"erased_in_restore,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *PQKey) Reset() {
@@ -18813,6 +18838,27 @@ func (x *PQKey) GetReplaced() bool {
 		return x.Replaced
 	}
 	return false
+}
+
+func (x *PQKey) GetExportId() string {
+	if x != nil {
+		return x.ExportId
+	}
+	return ""
+}
+
+func (x *PQKey) GetErasureSteps() uint32 {
+	if x != nil {
+		return x.ErasureSteps
+	}
+	return 0
+}
+
+func (x *PQKey) GetErasedInRestore() uint64 {
+	if x != nil {
+		return x.ErasedInRestore
+	}
+	return 0
 }
 
 // PQAccount is the part of an ERC-8517 path that follows the chain ID and the role.
@@ -20268,7 +20314,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\rCHANGE_REWRAP\x10\x04\x12\x10\n" +
 	"\fCHANGE_PRUNE\x10\x05\"?\n" +
 	"\x06Reseal\x125\n" +
-	"\arecords\x18\x01 \x03(\v2\x1b.keysteward.fsm.v1.ResealedR\arecords\"\xd2\x01\n" +
+	"\arecords\x18\x01 \x03(\v2\x1b.keysteward.fsm.v1.ResealedR\arecords\"\xfb\x01\n" +
 	"\bResealed\x12\x16\n" +
 	"\x06secret\x18\x01 \x01(\tR\x06secret\x12\x16\n" +
 	"\x06pubkey\x18\x02 \x01(\fR\x06pubkey\x12\x1d\n" +
@@ -20278,7 +20324,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x12kubernetes_cluster\x18\n" +
 	" \x01(\tR\x11kubernetesCluster\x12\x14\n" +
 	"\x05cloud\x18\v \x01(\tR\x05cloud\x12\x1a\n" +
-	"\bprovider\x18\f \x01(\tR\bprovider\"G\n" +
+	"\bprovider\x18\f \x01(\tR\bprovider\x12'\n" +
+	"\fpq_parameter\x18\r \x01(\fB\x04\x80\xb5\x18\x0fR\vpqParameter\"G\n" +
 	"\vInstallSeed\x12\x16\n" +
 	"\x06sealed\x18\x01 \x01(\fR\x06sealed\x12 \n" +
 	"\vfingerprint\x18\x02 \x01(\tR\vfingerprint\"\x9c\x02\n" +
@@ -20462,13 +20509,14 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\amissing\x18\x02 \x03(\fR\amissing\"<\n" +
 	"\fWaiveDeposit\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x14\n" +
-	"\x05fence\x18\x02 \x01(\x04R\x05fence\"o\n" +
+	"\x05fence\x18\x02 \x01(\x04R\x05fence\"\x9a\x01\n" +
 	"\n" +
 	"ExportKeys\x12\x18\n" +
 	"\apubkeys\x18\x01 \x03(\fR\apubkeys\x12\x1b\n" +
 	"\texport_id\x18\x02 \x01(\tR\bexportId\x12\x14\n" +
 	"\x05force\x18\x03 \x01(\bR\x05force\x12\x14\n" +
-	"\x05again\x18\x04 \x01(\bR\x05again\"X\n" +
+	"\x05again\x18\x04 \x01(\bR\x05again\x12)\n" +
+	"\rpq_parameters\x18\x05 \x03(\fB\x04\x80\xb5\x18\x0fR\fpqParameters\"X\n" +
 	"\tEraseKeys\x12\x1e\n" +
 	"\apubkeys\x18\x01 \x03(\fB\x04\x80\xb5\x18\rR\apubkeys\x12+\n" +
 	"\x0eopened_exports\x18\x02 \x03(\tB\x04\x80\xb5\x18\rR\ropenedExports\"j\n" +
@@ -21585,7 +21633,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"generation\x12\x1e\n" +
 	"\n" +
 	"references\x18\x04 \x03(\tR\n" +
-	"references\"\x94\x04\n" +
+	"references\"\x94\x05\n" +
 	"\x05PQKey\x12\"\n" +
 	"\tparameter\x18\x01 \x01(\fB\x04\x80\xb5\x18\x0fR\tparameter\x12\x1c\n" +
 	"\x06pubkey\x18\x02 \x01(\fB\x04\x80\xb5\x18\x0fR\x06pubkey\x12\x1c\n" +
@@ -21603,7 +21651,10 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	" \x01(\rB\x04\x80\xb5\x18\x0fR\tproofLeaf\x126\n" +
 	"\x05trees\x18\v \x01(\v2\x1a.keysteward.fsm.v1.PQTreesB\x04\x80\xb5\x18\x0fR\x05trees\x12\"\n" +
 	"\trequested\x18\f \x01(\bB\x04\x80\xb5\x18\x0fR\trequested\x12 \n" +
-	"\breplaced\x18\r \x01(\bB\x04\x80\xb5\x18\x0fR\breplaced\"O\n" +
+	"\breplaced\x18\r \x01(\bB\x04\x80\xb5\x18\x0fR\breplaced\x12!\n" +
+	"\texport_id\x18\x14 \x01(\tB\x04\x80\xb5\x18\x0fR\bexportId\x12)\n" +
+	"\rerasure_steps\x18\x15 \x01(\rB\x04\x80\xb5\x18\x0fR\ferasureSteps\x120\n" +
+	"\x11erased_in_restore\x18\x16 \x01(\x04B\x04\x80\xb5\x18\x0fR\x0ferasedInRestore\"O\n" +
 	"\tPQAccount\x12\x1c\n" +
 	"\x06number\x18\x01 \x01(\x04B\x04\x80\xb5\x18\x0fR\x06number\x12$\n" +
 	"\n" +

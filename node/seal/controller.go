@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"iter"
 	"strconv"
 	"time"
 
@@ -183,26 +184,13 @@ func (s *Sealer) reencrypt(ctx context.Context, p Proposer) error {
 		r.Secret = fsm.SecretSeed
 		c.Records = append(c.Records, r)
 	}
-	for k := range view.EncryptedBelow(current) {
-		if len(c.GetRecords()) == reencryptBatch {
-			break
-		}
-		r, err := ring.reencrypt(KindKey, hex.EncodeToString(k.GetPubkey()), k.GetSealed())
-		if err != nil {
-			return err
-		}
-		r.Pubkey = k.GetPubkey()
-		c.Records = append(c.Records, r)
-	}
-	for o := range view.ObjectsEncryptedBelow(current) {
-		if len(c.GetRecords()) == reencryptBatch {
-			break
-		}
-		r, err := ring.reencryptObject(o)
-		if err != nil {
-			return err
-		}
-		c.Records = append(c.Records, r)
+	err = errors.Join(
+		addReencrypted(c, view.EncryptedBelow(current), ring.reencryptKey),
+		addReencrypted(c, view.PQKeysEncryptedBelow(current), ring.reencryptAccountSeed),
+		addReencrypted(c, view.ObjectsEncryptedBelow(current), ring.reencryptObject),
+	)
+	if err != nil {
+		return err
 	}
 	body := fsmpb.BodyOf(c)
 	_, err = p.Propose(ctx, &fsmpb.Command{
@@ -214,6 +202,39 @@ func (s *Sealer) reencrypt(ctx context.Context, p Proposer) error {
 		return fmt.Errorf("re-encrypt: %w", err)
 	}
 	return nil
+}
+
+// addReencrypted adds the secrets of rows to the command, until it has reencryptBatch records.
+func addReencrypted[Row any](c *fsmpb.Reseal, rows iter.Seq[Row], reencrypt func(Row) (*fsmpb.Resealed, error)) error {
+	for row := range rows {
+		if len(c.GetRecords()) == reencryptBatch {
+			break
+		}
+		r, err := reencrypt(row)
+		if err != nil {
+			return err
+		}
+		c.Records = append(c.Records, r)
+	}
+	return nil
+}
+
+func (k *Keyring) reencryptKey(key *fsmpb.Key) (*fsmpb.Resealed, error) {
+	r, err := k.reencrypt(KindKey, hex.EncodeToString(key.GetPubkey()), key.GetSealed())
+	if err != nil {
+		return nil, err
+	}
+	r.Pubkey = key.GetPubkey()
+	return r, nil
+}
+
+func (k *Keyring) reencryptAccountSeed(key *fsmpb.PQKey) (*fsmpb.Resealed, error) {
+	r, err := k.reencrypt(KindAccountSeed, hex.EncodeToString(key.GetParameter()), key.GetSealed())
+	if err != nil {
+		return nil, err
+	}
+	r.PqParameter = key.GetParameter()
+	return r, nil
 }
 
 // reencryptObject re-encrypts the secret of a provider, a Kubernetes cluster or a logical cloud.

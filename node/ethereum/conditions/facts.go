@@ -166,14 +166,20 @@ func (f Facts) listSecret(report reportFunc) {
 	if f.View.RestoreOpen() {
 		report(restoreOpen, "")
 	}
-	switch {
-	case !k.GetImported():
-		report(derived, "")
-	case fsm.IsErased(k):
+	if fsm.IsErased(k) {
 		report(erased, "")
-	case fsm.IsWithdrawn(k):
+	}
+	if len(f.View.PQKeysToExport(k.GetPubkey())) > 0 {
+		report(postQuantum, "")
+	}
+	switch {
+	case !f.View.HadOwnSecret(k):
+		report(derived, "")
+	case !f.View.HasOwnSecret(k), fsm.IsWithdrawn(k):
 	case f.View.AwaitsExit(k):
 		report(exitAwaited, "")
+	case k.GetRetiredReason() == fsm.RetiredExported && f.View.HasUnexportedSeed(k):
+		report(seedUnexported, "")
 	case k.GetRetiredReason() == fsm.RetiredExported:
 		report(copyUnconfirmed, "")
 	case k.GetRetiredReason() != "":

@@ -174,6 +174,15 @@ var sentences = [conditionCount]sentence{
 		advice: "the cluster may have the only copy of the key's secret, so erase the secret only after the " +
 			"withdrawal; do not exit a validator that its owner still runs",
 	},
+	seedUnexported: {
+		code: "seed-unexported", text: "the key's export did not include its imported post-quantum key",
+		advice: "the cluster may have the only copy, so repeat the export with keysteward 0.13.0 or later, " +
+			"and without --bls-only",
+	},
+	postQuantum: {
+		code: "post-quantum", text: "the validator also has a post-quantum key, and cannot sign without it after Izar",
+		advice: "hand over its files too, which only keysteward 0.13.0 or later writes",
+	},
 	copyUnconfirmed: {
 		code: "copy-unconfirmed", text: "the key counts as exported, but its stake is not withdrawn",
 		advice: "if the keystore from the key's latest export cannot be opened, nobody can sign for that stake again",

@@ -87,8 +87,10 @@ const (
 	derived
 	onlyCopy
 	onlyCopyRetired
+	seedUnexported
 	copyUnconfirmed
 	exitAwaited
+	postQuantum
 	conditionCount
 )
 
@@ -138,8 +140,10 @@ var table = [conditionCount][operationCount]Decision{
 	derived:              {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, deny},
 	onlyCopy:             {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, deny},
 	onlyCopyRetired:      {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, deny},
+	seedUnexported:       {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, deny},
 	copyUnconfirmed:      {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, flag},
 	exitAwaited:          {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, deny},
+	postQuantum:          {pass, pass, pass, pass, pass, pass, pass, warn, pass, pass, pass, pass},
 }
 
 // NeedsIncoming reports whether the operation depends on the beacon chain's queues of deposits and
