@@ -2148,6 +2148,128 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/RestoredBackup"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/pq/caches:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    get:
+      operationId: listPQCaches
+      tags: [keys]
+      summary: List the caches of post-quantum keys
+      description: "Two for each key of the caller's pools that has its trees. Roles: admin."
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          description: The caches.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+            X-Keysteward-Applied-Index: {$ref: "#/components/headers/AppliedIndex"}
+            X-Keysteward-Age-Ms: {$ref: "#/components/headers/Age"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PQCacheList"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/pq/caches/{publicKey}/{tree}:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+      - name: publicKey
+        in: path
+        required: true
+        description: The post-quantum public key, as 80 hexadecimal digits.
+        schema: {type: string}
+      - name: tree
+        in: path
+        required: true
+        schema: {$ref: "#/components/schemas/PQTree"}
+    get:
+      operationId: getPQCache
+      tags: [keys]
+      summary: Download a cache
+      description: |
+        The node compares it with its hash first, and fetches it from another member if its own
+        copy is missing or damaged. 409 `cache-missing` if no member has it. Roles: admin.
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          description: The cache, in the format of ERC-8519.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+            X-Keysteward-Applied-Index: {$ref: "#/components/headers/AppliedIndex"}
+            X-Keysteward-Age-Ms: {$ref: "#/components/headers/Age"}
+          content:
+            application/octet-stream:
+              schema: {type: string, format: binary}
+        default: {$ref: "#/components/responses/Problem"}
+    put:
+      operationId: putPQCache
+      tags: [keys]
+      summary: Upload a cache
+      description: |
+        The key must belong to a validator of the caller's pools, and the body must have exactly
+        the length of its cache. If the key's trees are stored, the body must have their hash.
+        Otherwise only the leader keeps the upload, for a day. Repeating is safe. 507 `no-space`
+        if it would fill the leader's disk. Roles: admin.
+      parameters:
+        - name: vrfRoot
+          in: query
+          description: The root of the VRF, as 80 hexadecimal digits. It is required for that tree.
+          schema: {type: string}
+      requestBody:
+        required: true
+        content:
+          application/octet-stream:
+            schema: {type: string, format: binary}
+      responses:
+        "204":
+          description: The cache is on the leader's disk.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/pq/missing-caches:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: missingPQCaches
+      tags: [keys]
+      summary: Find the caches that a majority of the voters lacks
+      description: |
+        The leader asks every member. One that does not answer counts as having none. Upload a
+        cache without `copies` again; the members copy the others themselves. Roles: admin.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PQCacheSelection"}
+      responses:
+        "200":
+          description: The caches without a majority.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PQCacheList"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/pq/room:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    get:
+      operationId: checkPQRoom
+      tags: [keys]
+      summary: Check that more caches fit on every member
+      description: "507 `no-space` if they would fill a member's disk. Nothing is reserved. Roles: admin."
+      parameters:
+        - name: bytes
+          in: query
+          required: true
+          description: The size of the new caches.
+          schema: {type: integer, format: int64, minimum: 0}
+      responses:
+        "204":
+          description: The caches fit.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/backups:
     parameters:
       - {$ref: "#/components/parameters/Forward"}
@@ -4360,7 +4482,7 @@ components:
         `feature-level` (a member runs an older version), `wrong-network` (503; the leader's flags
         name another network than the data belongs to).
 
-        Validator keys: `stale-fence`, `key-in-use`, `only-copy`, `seed-exists`,
+        Validator keys: `stale-fence`, `key-in-use`, `only-copy`, `cache-missing`, `seed-exists`,
         `stale-recipient`, `stale-stop`, `offers-unknown`, `not-ready`, `no-keys-left` (the pod has lost as many keys as it asks for), `pool-short` (deposits are off and the pool has too
         few free keys), `custody-fixed` (the pod asked for keystores before and now for keys
         with the remote signer, or the reverse), `leases-off`, `not-the-holder` (of a lease), `no-watermarks` (the
@@ -5947,6 +6069,36 @@ components:
         validatorKeys: {type: integer, format: int64, description: Number of validator keys in it.}
         clouds: {type: integer, format: int64, description: Number of logical clouds in it.}
         error: {type: string, description: Why the file cannot be read.}
+    PQTree:
+      type: string
+      enum: [xmss, vrf]
+    PQCache:
+      type: object
+      additionalProperties: false
+      required: [pubkey, publicKey, tree, root, sha256, bytes]
+      properties:
+        pubkey: {type: string, description: The BLS public key of the validator.}
+        publicKey: {type: string, description: The post-quantum public key.}
+        tree: {$ref: "#/components/schemas/PQTree"}
+        root: {type: string, description: "The public key for `xmss`, and the VRF's root for `vrf`. It names the file."}
+        sha256: {type: string}
+        bytes: {type: integer, format: int64}
+        unused: {type: boolean, description: "The key is replaced, erased or retired, so the cache is not needed."}
+        copies: {type: integer, format: int64, description: "Only in a list of missing caches: how many members have it."}
+    PQCacheList:
+      type: object
+      additionalProperties: false
+      required: [caches]
+      properties:
+        caches: {type: array, items: {$ref: "#/components/schemas/PQCache"}}
+    PQCacheSelection:
+      type: object
+      additionalProperties: false
+      properties:
+        pubkeys:
+          type: array
+          description: Up to 1,000 BLS public keys. Without any, all validators of the caller's pools.
+          items: {type: string}
     RestoredBackup:
       type: object
       additionalProperties: false
@@ -5978,6 +6130,7 @@ components:
           x-go-type-skip-optional-pointer: false # RestoredBackup stays comparable in Go
           description: What the restore changes in pools, clouds, registered clusters, tokens and key-encryption keys.
           items: {$ref: "#/components/schemas/RestoreChange"}
+        hasCaches: {type: boolean, description: "The restored state has post-quantum keys, whose caches are not in the backup."}
         discardedSeed: {type: string, description: "Fingerprint of the discarded seed, if the backup has another one or none."}
         submittedExits:
           type: array

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// stallTimeout is how long a forwarded body or answer may make no progress.
+// stallTimeout is how long a streamed body or answer may make no progress.
 const stallTimeout = time.Minute
 
 // forwardedBody is the body of a request that goes to the leader.
@@ -29,7 +29,7 @@ type forwardedBody struct {
 func (c *Call) bodyToForward() (*forwardedBody, error) {
 	in := c.Request()
 	mayBeLarge := in.ContentLength < 0 || in.ContentLength > MaxBody
-	if mayBeLarge && c.operatesCluster() {
+	if mayBeLarge && (c.operatesCluster() || c.route.largeBody) {
 		return &forwardedBody{
 			content:   in.Body,
 			length:    in.ContentLength,

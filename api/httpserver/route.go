@@ -29,6 +29,8 @@ type Route struct {
 	needsNetwork, anyNetwork bool
 	// anyLevel is set by [Route.AtAnyLevel].
 	anyLevel bool
+	// largeBody is set by [Route.WithLargeBody].
+	largeBody bool
 }
 
 // NewRoute creates a route that accepts the given query parameters. Reads also accept the parameter

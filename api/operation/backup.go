@@ -59,7 +59,7 @@ func (s *Service) downloadBackup(c *httpserver.Call) (httpserver.Answer, error) 
 	}
 	a := httpserver.Stream(backup.MediaType, func(w io.Writer) error {
 		defer func() { <-s.backupSlots }()
-		n, err := b.WriteTo(&deadlineWriter{out: w, deadlines: http.NewResponseController(c.Response())})
+		n, err := b.WriteTo(c.AnswerStream(w))
 		c.Log().Info("backup sent",
 			"file", b.Manifest.FileID, "index", b.Manifest.Index, "bytes", n, "whole", err == nil)
 		return err
@@ -89,18 +89,6 @@ func recordBackup(c *httpserver.Call, m *backup.Manifest) error {
 		return err
 	}
 	return nil
-}
-
-// deadlineWriter extends the write deadline with each write.
-type deadlineWriter struct {
-	out       io.Writer
-	deadlines *http.ResponseController
-}
-
-// Write implements io.Writer.
-func (p *deadlineWriter) Write(b []byte) (int, error) {
-	_ = p.deadlines.SetWriteDeadline(time.Now().Add(stallTimeout))
-	return p.out.Write(b)
 }
 
 func (s *Service) getBackups(c *httpserver.Call) (httpserver.Answer, error) {

@@ -17,6 +17,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/backup"
+	"github.com/keysteward/keysteward/node/backup/create"
 	"github.com/keysteward/keysteward/node/backup/restore"
 	"github.com/keysteward/keysteward/node/backup/schedule"
 	"github.com/keysteward/keysteward/node/seal"
@@ -34,7 +35,7 @@ func (s *Service) restoreUpload(c *httpserver.Call) (httpserver.Answer, error) {
 		p.Field = "Content-Type"
 		return httpserver.Answer{}, p
 	}
-	return s.restoreFrom(c, &deadlineReader{in: c.Request().Body, deadlines: http.NewResponseController(c.Response())})
+	return s.restoreFrom(c, c.BodyStream())
 }
 
 // restoreStored restores a backup from the destination of the scheduled backups.
@@ -109,6 +110,7 @@ func restoredBackupOf(file *restore.File, replaced *fsmpb.Meta, restored *fsm.Vi
 	needsKeystore := func(pubkey []byte) bool { return !restored.CanUnretire(restored.Key(pubkey)) }
 	w.DiscardedImports = optionalKeys(file.DiscardedImports)
 	w.RetiredAgain = optionalKeys(slices.DeleteFunc(slices.Clone(file.DiscardedImports), needsKeystore))
+	w.HasCaches = create.CountPQKeys(restored) > 0
 	w.ErasedKeys = optionalKeys(slices.Collect(restored.KeptErased()))
 	return w
 }
@@ -179,16 +181,4 @@ func restoreProblem(err error) error {
 		return problem.New(problem.MalformedBody, "incomplete body")
 	}
 	return fmt.Errorf("restore: %w", err)
-}
-
-// deadlineReader extends the read deadline with each read.
-type deadlineReader struct {
-	in        io.Reader
-	deadlines *http.ResponseController
-}
-
-// Read implements io.Reader.
-func (p *deadlineReader) Read(b []byte) (int, error) {
-	_ = p.deadlines.SetReadDeadline(time.Now().Add(stallTimeout))
-	return p.in.Read(b)
 }

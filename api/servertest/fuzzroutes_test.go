@@ -168,7 +168,7 @@ func fillPath(path string) string {
 	return strings.NewReplacer(
 		"{namespace}",
 		"default", "{pod}", "web-0", "{pubkey}", fmt.Sprintf("0x%x", pubkeys(0, 1)[0]),
-		"{id}", "file:00",
+		"{id}", "file:00", "{publicKey}", strings.Repeat("ab", 40), "{tree}", "xmss",
 		"{project}", "p", "{cloud}", "c", "{reference}", "r1", "{provider}", "cp", "{cluster}",
 		"one", "{permission}", "view",
 		"{quota}", "q", "{keyValuesName}", "kv", "{label}", "edge", "{controller}", "rsync").Replace(path)

@@ -28,6 +28,7 @@ import (
 	"github.com/keysteward/keysteward/api/operation"
 	"github.com/keysteward/keysteward/api/validators"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/ethereum/pqcache"
 	"github.com/keysteward/keysteward/node/seal"
 	"github.com/keysteward/keysteward/node/test/logtest"
 )
@@ -91,6 +92,7 @@ func newHarness(t *testing.T, change ...func(*api.Config)) *harness {
 		Clusters:   apitest.NoClusters{},
 		Operation:  operation.Config{Seal: seal.NewSealer(nil), Version: "v-test"},
 	}
+	h.cfg.Validators.PQ.Caches = pqcache.New(pqcache.Config{Folder: t.TempDir(), Node: h.node})
 	h.change(change...)
 	return h
 }

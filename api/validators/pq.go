@@ -6,6 +6,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/leanxmss"
+	"github.com/keysteward/keysteward/node/ethereum/pqcache"
 )
 
 // PQConfig has what the routes about post-quantum keys need.
@@ -19,7 +20,11 @@ type PQConfig struct {
 type PQCaches interface {
 	// Stage stores a cache whose key has no trees in the state yet, or one that this member lacks.
 	// The root is the whole public key for the XMSS tree, and the VRF's root for the other.
-	Stage(ctx context.Context, root []byte, tree leanxmss.Tree, size leanxmss.Size, content io.Reader) error
+	Stage(k *fsmpb.PQKey, root []byte, tree leanxmss.Tree, content io.Reader) error
+	// Open is Load for a cache that the state lists, without reading it into memory.
+	Open(ctx context.Context, f pqcache.File) (io.ReadCloser, error)
+	// Locate asks the members which of the caches they have.
+	Locate(ctx context.Context, files []pqcache.File) ([]pqcache.Copies, error)
 	// Load reads a staged or stored cache. If the state has the key's trees, it checks the cache's
 	// hash, and asks the other members for a cache that is missing here.
 	Load(ctx context.Context, root []byte, tree leanxmss.Tree, size leanxmss.Size) (*leanxmss.Cache, error)

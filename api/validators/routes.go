@@ -62,7 +62,7 @@ func (s *Service) Routes() []httpserver.Route {
 	}
 	anyPoolAdmins := httpserver.Access{Rule: access.Admins, Object: anyPool}
 	anyPoolChangers := httpserver.Access{Rule: access.Changers, Object: anyPool}
-	return []httpserver.Route{
+	return append([]httpserver.Route{
 		op(get, "/v1/pools", ownReaders.WithSessions(), reads, s.listPools),
 		op(get, "/v1/pools/{pool}", poolReaders.WithSessions(), reads, s.getPool),
 		op(put, "/v1/pools/{pool}", admins.NoSessions(), onLeader, httpserver.WithBody(s.putPool), "dryRun"),
@@ -128,5 +128,5 @@ func (s *Service) Routes() []httpserver.Route {
 			httpserver.WithBody(s.previewCompounding)),
 		op(get, "/v1/seed", anyPoolAdmins.WithSessions(), onLeader, s.getSeed),
 		op(put, "/v1/seed", admins.NoSessions(), onLeader, httpserver.WithBody(s.putSeed)),
-	}
+	}, s.cacheRoutes()...)
 }

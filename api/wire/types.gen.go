@@ -605,6 +605,24 @@ func (e ObjectKind) Valid() bool {
 	}
 }
 
+// Defines values for PQTree.
+const (
+	PQTreeVrf  PQTree = "vrf"
+	PQTreeXmss PQTree = "xmss"
+)
+
+// Valid indicates whether the value is a known member of the PQTree enum.
+func (e PQTree) Valid() bool {
+	switch e {
+	case PQTreeVrf:
+		return true
+	case PQTreeXmss:
+		return true
+	default:
+		return false
+	}
+}
+
 // Defines values for PoolPodReportState.
 const (
 	PoolPodReportStateClientDown PoolPodReportState = "down"
@@ -1109,6 +1127,42 @@ func (e GetPoolParamsConsistency) Valid() bool {
 	case GetPoolParamsConsistencyLinearizable:
 		return true
 	case GetPoolParamsConsistencyStale:
+		return true
+	default:
+		return false
+	}
+}
+
+// Defines values for ListPQCachesParamsConsistency.
+const (
+	ListPQCachesParamsConsistencyLinearizable ListPQCachesParamsConsistency = "linearizable"
+	ListPQCachesParamsConsistencyStale        ListPQCachesParamsConsistency = "stale"
+)
+
+// Valid indicates whether the value is a known member of the ListPQCachesParamsConsistency enum.
+func (e ListPQCachesParamsConsistency) Valid() bool {
+	switch e {
+	case ListPQCachesParamsConsistencyLinearizable:
+		return true
+	case ListPQCachesParamsConsistencyStale:
+		return true
+	default:
+		return false
+	}
+}
+
+// Defines values for GetPQCacheParamsConsistency.
+const (
+	GetPQCacheParamsConsistencyLinearizable GetPQCacheParamsConsistency = "linearizable"
+	GetPQCacheParamsConsistencyStale        GetPQCacheParamsConsistency = "stale"
+)
+
+// Valid indicates whether the value is a known member of the GetPQCacheParamsConsistency enum.
+func (e GetPQCacheParamsConsistency) Valid() bool {
+	switch e {
+	case GetPQCacheParamsConsistencyLinearizable:
+		return true
+	case GetPQCacheParamsConsistencyStale:
 		return true
 	default:
 		return false
@@ -4154,6 +4208,39 @@ type OwnClouds struct {
 	Subject       string `json:"subject"`
 }
 
+// PQCache defines model for PQCache.
+type PQCache struct {
+	Bytes int64 `json:"bytes"`
+
+	// Copies Only in a list of missing caches: how many members have it.
+	Copies int64 `json:"copies,omitempty,omitzero"`
+
+	// Pubkey The BLS public key of the validator.
+	Pubkey string `json:"pubkey"`
+
+	// PublicKey The post-quantum public key.
+	PublicKey string `json:"publicKey"`
+
+	// Root The public key for `xmss`, and the VRF's root for `vrf`. It names the file.
+	Root   string `json:"root"`
+	Sha256 string `json:"sha256"`
+	Tree   PQTree `json:"tree"`
+
+	// Unused The key is replaced, erased or retired, so the cache is not needed.
+	Unused bool `json:"unused,omitempty,omitzero"`
+}
+
+// PQCacheList defines model for PQCacheList.
+type PQCacheList struct {
+	Caches []PQCache `json:"caches"`
+}
+
+// PQCacheSelection defines model for PQCacheSelection.
+type PQCacheSelection struct {
+	// Pubkeys Up to 1,000 BLS public keys. Without any, all validators of the caller's pools.
+	Pubkeys []string `json:"pubkeys,omitempty,omitzero"`
+}
+
 // PQPlan Says for each validator whether it gets a post-quantum key or is consolidated at Izar.
 type PQPlan struct {
 	ChainID int64         `json:"chainId"`
@@ -4175,6 +4262,9 @@ type PQPlanEntry struct {
 	// Target The BLS public key of the validator that gets the stake.
 	Target string `json:"target,omitempty,omitzero"`
 }
+
+// PQTree defines model for PQTree.
+type PQTree string
 
 // Pace The leader's limits on new deposits.
 type Pace struct {
@@ -4926,6 +5016,9 @@ type RestoredBackup struct {
 
 	// ErasedKeys The keys that stay erased, although the backup has their secrets.
 	ErasedKeys *[]string `json:"erasedKeys,omitempty"`
+
+	// HasCaches The restored state has post-quantum keys, whose caches are not in the backup.
+	HasCaches bool `json:"hasCaches,omitempty,omitzero"`
 
 	// Index Raft index of the backup.
 	Index int64 `json:"index"`
@@ -6139,6 +6232,34 @@ type OfferedDepositDataParams struct {
 	From int64 `form:"from,omitempty" json:"from,omitempty,omitzero"`
 }
 
+// ListPQCachesParams defines parameters for ListPQCaches.
+type ListPQCachesParams struct {
+	Consistency ListPQCachesParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+}
+
+// ListPQCachesParamsConsistency defines parameters for ListPQCaches.
+type ListPQCachesParamsConsistency string
+
+// GetPQCacheParams defines parameters for GetPQCache.
+type GetPQCacheParams struct {
+	Consistency GetPQCacheParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+}
+
+// GetPQCacheParamsConsistency defines parameters for GetPQCache.
+type GetPQCacheParamsConsistency string
+
+// PutPQCacheParams defines parameters for PutPQCache.
+type PutPQCacheParams struct {
+	// VrfRoot The root of the VRF, as 80 hexadecimal digits. It is required for that tree.
+	VrfRoot string `form:"vrfRoot,omitempty" json:"vrfRoot,omitempty,omitzero"`
+}
+
+// CheckPQRoomParams defines parameters for CheckPQRoom.
+type CheckPQRoomParams struct {
+	// Bytes The size of the new caches.
+	Bytes int64 `form:"bytes" json:"bytes"`
+}
+
 // GetRestoreParams defines parameters for GetRestore.
 type GetRestoreParams struct {
 	Consistency GetRestoreParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
@@ -6742,6 +6863,9 @@ type OfferKeysJSONRequestBody = OfferRequest
 
 // RegisterOffersJSONRequestBody defines body for RegisterOffers for application/json ContentType.
 type RegisterOffersJSONRequestBody = Registration
+
+// MissingPQCachesJSONRequestBody defines body for MissingPQCaches for application/json ContentType.
+type MissingPQCachesJSONRequestBody = PQCacheSelection
 
 // ConfirmRestoreJSONRequestBody defines body for ConfirmRestore for application/json ContentType.
 type ConfirmRestoreJSONRequestBody = RestoreWord

@@ -46,6 +46,8 @@ type Request struct {
 // Cluster is a cluster for tests. Its fields are set before the first request; its methods are safe
 // for concurrent use.
 type Cluster struct {
+	// CacheFolder has the caches of post-quantum keys. All nodes share it, as they share the state.
+	CacheFolder string
 	// Intercept is called before the server sees a request. It returns true if it has answered the
 	// request itself.
 	Intercept func(node int, w http.ResponseWriter, r *http.Request) bool
@@ -124,6 +126,7 @@ func start(tb testing.TB, n int, serve func(*httptest.Server)) *Cluster {
 		polls: map[string]int{},
 		state: apitest.NewState(nodeName(0), ClusterID, wallMs),
 	}
+	c.CacheFolder = tb.TempDir()
 	c.state.RaiseFeatureLevel()
 	c.sealer = apitest.Sealer{
 		Seed:    seed,

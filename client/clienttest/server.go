@@ -19,6 +19,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/ethereum/pqcache"
 	"github.com/keysteward/keysteward/node/ethereum/stake"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/seal"
@@ -90,6 +91,7 @@ func (m member) newServer(s settings) (*httpserver.Server, error) {
 			Seal: seal.NewSealer(nil), DepositEvents: func() wire.DepositEvents { return m.c.DepositEvents[m.self] },
 		},
 	}
+	cfg.Validators.PQ.Caches = pqcache.New(pqcache.Config{Folder: m.c.CacheFolder, Node: m})
 	if s.offers || s.paysFor != (common.Address{}) {
 		cfg.Validators.Stakes = &stake.Planner{Withdrawal: s.paysFor}
 		cfg.Validators.Stakes.Network = validator.Network{

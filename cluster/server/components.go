@@ -36,6 +36,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
 	"github.com/keysteward/keysteward/node/ethereum/epochs"
 	"github.com/keysteward/keysteward/node/ethereum/keys"
+	"github.com/keysteward/keysteward/node/ethereum/pqcache"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/kubernetes"
@@ -70,6 +71,7 @@ type components struct {
 	node      *node.Node
 	freshness *node.Freshness
 	sealer    *seal.Sealer
+	caches    *pqcache.Store
 	deposits  *deposits.Controller
 	// epochLedger remembers what was signed in the latest epochs. It is nil if the genesis time of
 	// the chain is unknown.
@@ -261,6 +263,9 @@ func (o *options) addServices(
 		return err
 	}
 	c.freshness = node.NewFreshness(c.node)
+	if err := o.addCaches(c); err != nil {
+		return err
+	}
 	c.cluster = membership.New(c.membershipConfig(o))
 	if err := c.refuseUnsuitableCAs(ctx); err != nil {
 		return err
@@ -284,6 +289,7 @@ func (o *options) addAPI(
 		return err
 	}
 	cfg.Validators.Sealer = seeds
+	cfg.Validators.PQ.Caches = c.caches
 	cfg.Validators.Chain = chain
 	cfg.Operation.DepositEvents = depositEvents
 	cfg.Validators.Stakes = c.deposits.StakePlanner()

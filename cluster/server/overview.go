@@ -61,6 +61,7 @@ func (c *components) memberHandlers() map[string]http.Handler {
 			c.api.ServeRecord(w, r)
 		}),
 	}
+	maps.Copy(handlers, c.caches.Handlers())
 	if c.signer != nil {
 		maps.Copy(handlers, c.signer.Handlers())
 	}
@@ -73,6 +74,8 @@ func (c *components) ownReport(version string) facts.Report {
 		Failing: make(map[string]string), Backups: wire.Backups{Node: c.node.ID()},
 	}
 	r.DiskFree, r.DiskTotal = c.node.Disk().Space()
+	r.DiskRequired = c.node.Disk().Required()
+	r.Caches = c.caches.Report()
 	r.WithoutAuditFile = c.auditFile == nil
 	r.DiskHangs = c.node.DiskHangs() != nil
 	r.SuspectClocks = c.node.WallClock().Suspects()

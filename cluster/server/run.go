@@ -81,6 +81,7 @@ func (c *components) backgroundTasks() []func(context.Context) error {
 		func(ctx context.Context) error { return c.deposits.Index().Run(ctx, c.node.View) },
 		func(ctx context.Context) error { return c.api.Serve(ctx, c.listener, c.tls) },
 		func(ctx context.Context) error { c.overview.Reports.Run(ctx, c.node.Status); return nil },
+		func(ctx context.Context) error { c.caches.Run(ctx); return nil },
 		func(ctx context.Context) error { c.freshness.Run(ctx); return nil },
 		func(ctx context.Context) error { c.node.WallClock().Run(ctx); return nil },
 	}

@@ -63,6 +63,8 @@ type Counts struct {
 	Deposits    int64 `json:"deposits"`
 	Tokens      int64 `json:"tokens"`
 	Clouds      int64 `json:"clouds"`
+	// PQKeys counts the post-quantum keys whose caches belong beside the backup.
+	PQKeys int64 `json:"pqKeys,omitempty"`
 }
 
 // Trailer is at the end of the file.

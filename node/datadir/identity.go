@@ -64,6 +64,7 @@ func checkNew(path string) error {
 	for _, e := range entries {
 		switch e.Name() {
 		case "lost+found": // The file system creates this folder.
+		case cachesFolder: // An operator who empties a damaged folder keeps the caches.
 		case lockFile, idFile + atomicfile.Suffix: // A failed start leaves these files behind.
 		case idFile:
 			// Another process has just created the ID. The lock decides which process runs.
@@ -80,6 +81,9 @@ func checkNew(path string) error {
 }
 
 const suffixBytes = 4
+
+// cachesFolder has the caches of post-quantum keys. They belong to no node, and verify themselves.
+const cachesFolder = "pq-caches"
 
 func newNodeID(path, name string) (string, error) {
 	suffix := make([]byte, suffixBytes)

@@ -74,6 +74,12 @@ func (d *Disk) required(all uint64) uint64 {
 	return uint64(d.min)
 }
 
+// Required returns how many bytes must be free.
+func (d *Disk) Required() uint64 {
+	_, total := d.Space()
+	return d.required(total)
+}
+
 // Refresh measures the free space. Once the disk is low on space, it counts as healthy again only
 // when the free space exceeds the minimum by an eighth. This keeps small writes from toggling the
 // state.
@@ -158,6 +164,8 @@ func Sizes(folder string) map[string]int64 {
 			name = "snapshots"
 		case strings.HasPrefix(e.Name(), "deposit-events"):
 			name = "deposit-events"
+		case e.Name() == cachesFolder:
+			name = cachesFolder
 		}
 		sizes[name] += sizeOf(filepath.Join(folder, e.Name()))
 	}

@@ -94,6 +94,7 @@ var (
 	NewerBackup        = newKind("newer-backup", http.StatusConflict, "Backup is from a newer version")
 	OtherCluster       = newKind("other-cluster", http.StatusConflict, "Backup is from another cluster")
 	OlderBackup        = newKind("older-backup", http.StatusConflict, "Restore would discard newer changes")
+	CacheMissing       = newKind("cache-missing", http.StatusConflict, "Cache is missing")
 	NoSpace            = newKind("no-space", http.StatusInsufficientStorage, "Not enough disk space")
 	NoMemory           = newKind("no-memory", http.StatusInsufficientStorage, "Not enough memory")
 	FeatureLevel       = newKind("feature-level", http.StatusConflict, "Feature level too low")

@@ -10,6 +10,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
+	"github.com/keysteward/keysteward/node/ethereum/pqcache"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
@@ -27,6 +28,10 @@ type Report struct {
 	Snapshot           time.Time `json:"snapshot,omitzero"`
 	CertificateExpires time.Time `json:"certificateExpires,omitzero"`
 	CertificateWarning string    `json:"certificateWarning,omitempty"`
+	// DiskRequired is how many bytes the member requires to be free.
+	DiskRequired uint64 `json:"diskRequired,omitempty"`
+	// Caches describes the member's caches of post-quantum keys.
+	Caches pqcache.Report `json:"caches,omitzero"`
 	// CannotDial has the IDs of the members that can reach this member, but that this member cannot
 	// reach. [Reports] fills it in.
 	CannotDial []string `json:"cannotDial,omitempty"`

@@ -97,7 +97,18 @@ func countsOf(view *fsm.View) backup.Counts {
 	for range view.AllClouds() {
 		c.Clouds++
 	}
+	c.PQKeys = CountPQKeys(view)
 	return c
+}
+
+// CountPQKeys returns the number of post-quantum keys that have caches.
+func CountPQKeys(view *fsm.View) (n int64) {
+	for k := range view.PQKeys() {
+		if k.GetTrees() != nil {
+			n++
+		}
+	}
+	return n
 }
 
 func countAt(counts []uint64, i int) int64 {

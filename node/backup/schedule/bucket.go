@@ -187,6 +187,13 @@ func (f *fileCredentials) IsExpired() bool {
 // String implements Store.
 func (b *Bucket) String() string { return "s3://" + path.Join(b.cfg.Bucket, b.cfg.Prefix) }
 
+// Below implements Store.
+func (b *Bucket) Below(name string) Store {
+	below := *b
+	below.cfg.Prefix = b.object(name)
+	return &below
+}
+
 func (b *Bucket) object(name string) string { return path.Join(b.cfg.Prefix, name) }
 
 // Put implements Store. An interrupted upload creates no object.

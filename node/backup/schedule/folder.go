@@ -24,7 +24,11 @@ const abandonedAfter = 24 * time.Hour
 
 // Folder stores backups in an existing folder, as files with mode 0600. It never creates the
 // folder, because a missing folder can mean that a disk is not mounted.
-type Folder struct{ path string }
+type Folder struct {
+	path string
+	// isBelow marks a folder in the destination. The first file creates it.
+	isBelow bool
+}
 
 // NewFolder returns a store for the folder at path. It does not access the folder yet.
 func NewFolder(path string) *Folder { return &Folder{path: path} }
@@ -32,8 +36,29 @@ func NewFolder(path string) *Folder { return &Folder{path: path} }
 // String implements Store.
 func (f *Folder) String() string { return f.path }
 
+// Below implements Store.
+func (f *Folder) Below(name string) Store {
+	return &Folder{path: filepath.Join(f.path, name), isBelow: true}
+}
+
+func (f *Folder) create() error {
+	err := os.Mkdir(f.path, 0o700)
+	switch {
+	case errors.Is(err, fs.ErrExist):
+		return nil
+	case err != nil:
+		return err
+	}
+	return atomicfile.SyncFolder(filepath.Dir(f.path))
+}
+
 // Put implements Store. It writes a temporary file and renames it.
 func (f *Folder) Put(ctx context.Context, name string, content io.WriterTo) (err error) {
+	if f.isBelow {
+		if err := f.create(); err != nil {
+			return diskError(err)
+		}
+	}
 	out, err := os.CreateTemp(f.path, temporaryPrefix+"*")
 	if err != nil {
 		return diskError(err)
@@ -72,6 +97,9 @@ func (f *Folder) Open(_ context.Context, name string) (io.ReadCloser, error) {
 // List implements Store. It also deletes old incomplete files.
 func (f *Folder) List(context.Context) ([]Entry, error) {
 	files, err := os.ReadDir(f.path)
+	if f.isBelow && errors.Is(err, fs.ErrNotExist) {
+		_, err = os.Stat(filepath.Dir(f.path))
+	}
 	if err != nil {
 		return nil, diskError(err)
 	}

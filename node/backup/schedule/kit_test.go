@@ -182,6 +182,8 @@ func (m *memory) Remove(ctx context.Context, name string) error {
 	return nil
 }
 
+func (m *memory) Below(string) Store { panic("a schedule uses no other folder") }
+
 func (m *memory) Reason(err error) error { return err }
 
 // set changes the store's configuration.

@@ -36,6 +36,8 @@ type Store interface {
 	List(ctx context.Context) ([]Entry, error)
 	// Remove deletes a file, if it exists.
 	Remove(ctx context.Context, name string) error
+	// Below returns a store for a folder in this one, which no schedule prunes.
+	Below(name string) Store
 	// Reason classifies an error that occurred while reading a file from Open. It wraps the error
 	// in the matching error of this package, such as [ErrDenied].
 	Reason(err error) error
@@ -119,14 +121,23 @@ var ErrRead = errors.New("cannot read backup")
 // the store delivers nothing for that long. A network folder that hangs would otherwise block its
 // caller forever, and with it every later restore. The caller closes the reader.
 func Read(ctx context.Context, store Store, name string, stall time.Duration) io.ReadCloser {
-	in, out := io.Pipe()
-	fail := func(reason error) {
-		_ = out.CloseWithError(fmt.Errorf("%w %.200q from %s: %w", ErrRead, name, store, reason))
-	}
 	if _, _, valid := backup.ParseName(name); !valid || name != path.Base(name) {
-		fail(fmt.Errorf("%w: this is not the name of a scheduled backup", ErrMissing))
+		in, out := io.Pipe()
+		reason := fmt.Errorf("%w: this is not the name of a scheduled backup", ErrMissing)
+		_ = out.CloseWithError(readError(store, name, reason))
 		return in
 	}
+	return ReadFile(ctx, store, name, stall)
+}
+
+func readError(store Store, name string, reason error) error {
+	return fmt.Errorf("%w %.200q from %s: %w", ErrRead, name, store, reason)
+}
+
+// ReadFile is [Read] for any file, whose name the caller trusts.
+func ReadFile(ctx context.Context, store Store, name string, stall time.Duration) io.ReadCloser {
+	in, out := io.Pipe()
+	fail := func(reason error) { _ = out.CloseWithError(readError(store, name, reason)) }
 	ctx, cancel := context.WithCancel(ctx)
 	watchdog := time.AfterFunc(stall, func() {
 		fail(fmt.Errorf("%w: no data for %v", ErrAway, stall))

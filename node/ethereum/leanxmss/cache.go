@@ -66,13 +66,20 @@ func ReadCache(r io.Reader, tree Tree, size Size) (*Cache, error) {
 	if n, err = io.ReadFull(r, cache.nodes()); err != nil {
 		return nil, s.incomplete(cacheHeaderLength+n, err)
 	}
-	switch _, err := io.ReadFull(r, header[:1]); {
-	case err == nil:
-		return nil, fmt.Errorf("%w: more than the %d bytes of this key's %s cache", ErrCache, s.cacheLength(), tree)
-	case !errors.Is(err, io.EOF):
-		return nil, fmt.Errorf("read the %s cache: %w", tree, err)
+	if err := s.checkEnd(r); err != nil {
+		return nil, err
 	}
 	return cache, nil
+}
+
+func (s shape) checkEnd(r io.Reader) error {
+	switch _, err := io.ReadFull(r, make([]byte, 1)); {
+	case err == nil:
+		return fmt.Errorf("%w: more than the %d bytes of this key's %s cache", ErrCache, s.cacheLength(), s.kind)
+	case !errors.Is(err, io.EOF):
+		return fmt.Errorf("read the %s cache: %w", s.kind, err)
+	}
+	return nil
 }
 
 // ReadCacheFile is [ReadCache] for a file. Its errors name the file.
