@@ -517,6 +517,58 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/ExportedKeys"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/pq/seeds:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: discloseAccountSeeds
+      tags: [keys]
+      summary: Give validators post-quantum keys, and disclose the account seeds to build them
+      description: |
+        Chooses a generation of each account, records it, and then returns all seeds or none. That
+        counts as a grave change. Repeating the request is safe. A validator with an obstacle or an
+        imported key gives 409 `wrong-state`. A pool with `keystores: false` needs an admin without
+        limits. The plaintext has 32 bytes for each validator, and the info is
+        `keysteward/v1/account-seeds` and the cluster ID. Roles: admin.
+      parameters:
+        - {name: dryRun, in: query, schema: {type: boolean}, description: "Say which keys these are, and neither change nor disclose anything."}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PQSeedRequest"}
+      responses:
+        "200":
+          description: The keys, in the order of the request.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PQSeeds"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/pq/keys/{pubkey}:
+    parameters:
+      - {$ref: "#/components/parameters/Pubkey"}
+      - {$ref: "#/components/parameters/Forward"}
+    put:
+      operationId: putPQTrees
+      tags: [keys]
+      summary: Complete a validator's post-quantum key
+      description: |
+        Upload both caches first (409 `cache-missing`). The leader checks them against the roots
+        and the account seed, one key at a time, and signs the proof of possession unless one is
+        given. Repeating the request is safe, and other roots give 409 `wrong-state`. Roles: admin.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PQTrees"}
+      responses:
+        "204":
+          description: The key is stored. The members now copy its caches.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/keys/{pubkey}/unretire:
     parameters:
       - {$ref: "#/components/parameters/Pubkey"}
@@ -6007,6 +6059,54 @@ components:
       properties:
         secrets: {$ref: "#/components/schemas/Sealed"}
         pauses: {type: array, items: {$ref: "#/components/schemas/Pause"}, description: "The pauses that cover exported keys. They cannot stop the exported copies."}
+    PQSeedRequest:
+      type: object
+      additionalProperties: false
+      description: Only a dry run needs no recipient.
+      required: [chainId, validators]
+      properties:
+        chainId: {type: integer, format: int64, minimum: 1}
+        validators: {type: array, description: 1 to 256 validators., items: {$ref: "#/components/schemas/PQAccount"}}
+        logLeaves: {type: integer, minimum: 0, maximum: 32, description: "On a custom network, new keys get 2^logLeaves leaves and slots. Absent or 0 means the full size."}
+        recipient: {$ref: "#/components/schemas/Recipient"}
+    PQAccount:
+      type: object
+      additionalProperties: false
+      required: [pubkey, account]
+      properties:
+        pubkey: {type: string, description: The BLS public key of the validator.}
+        account: {type: integer, format: int64, minimum: 0, description: "Its account (ERC-8517), as in the plan."}
+    PQSeeds:
+      type: object
+      additionalProperties: false
+      required: [keys]
+      properties:
+        keys: {type: array, items: {$ref: "#/components/schemas/PQKeyChoice"}}
+        secrets: {$ref: "#/components/schemas/Sealed"}
+    PQKeyChoice:
+      type: object
+      additionalProperties: false
+      description: The post-quantum key that a validator has or gets, or the obstacle.
+      required: [pubkey]
+      properties:
+        pubkey: {type: string, description: The BLS public key of the validator.}
+        obstacle: {type: string, description: "Why no key can be built, and what to do."}
+        parameter: {type: string, description: The first 20 bytes of the post-quantum public key.}
+        generation: {type: integer, format: int64}
+        imported: {type: boolean}
+        logLeaves: {type: integer}
+        logSlots: {type: integer}
+        publicKey: {type: string, description: Present if the key is built.}
+        vrfRoot: {type: string, description: Present if the key is built.}
+        otherOnChain: {type: boolean, description: The validator has sent or registered another key.}
+    PQTrees:
+      type: object
+      additionalProperties: false
+      required: [publicKey, vrfRoot]
+      properties:
+        publicKey: {type: string, description: 40 bytes in hexadecimal.}
+        vrfRoot: {type: string, description: 40 bytes in hexadecimal.}
+        proof: {type: string, format: byte, description: "The proof of possession of an imported key, at the leaf that its import has reserved."}
     KeyErasure:
       type: object
       additionalProperties: false

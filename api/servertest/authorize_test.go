@@ -67,6 +67,8 @@ var routeRights = map[string]rights{
 	"POST /v1/keys/import":                          {"admin", nothing, nothing},
 	"POST /v1/keys/import-history":                  {"admin operator", nothing, nothing},
 	"POST /v1/keys/export":                          {"admin", nothing, nothing},
+	"POST /v1/pq/seeds":                             {"admin", nothing, nothing},
+	"PUT /v1/pq/keys/{pubkey}":                      {"admin", nothing, nothing},
 	"POST /v1/keys/erase":                           {"admin", nothing, nothing},
 	"POST /v1/keys/lookup":                          {"admin operator viewer", shown, nothing},
 	"POST /v1/keys/confirm-stopped":                 {"admin operator", nothing, nothing},

@@ -225,6 +225,10 @@ func routeSeeds(f *testing.F) (seeds []string) {
 		"POST /v1/keys/export": `{"pubkeys":["0x` + strings.Repeat("ab", 48) +
 			`"],"exportId":"0b2f6f0e-54c1-4c63-9d5e-3f1a7c9e2b44",` +
 			`"recipient":{"kem":32,"key":"CQAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="}}`,
+		"POST /v1/pq/seeds": `{"chainId":1,"validators":[{"account":0,"pubkey":"0x` + strings.Repeat("ab", 48) +
+			`"}],"recipient":{"kem":32,"key":"CQAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="}}`,
+		"PUT /v1/pq/keys/{pubkey}": `{"publicKey":"0x` + strings.Repeat("ab", 40) + `","vrfRoot":"0x` +
+			strings.Repeat("ab", 40) + `"}`,
 		"POST /v1/keys/erase":            `{"pubkeys":["0x` + strings.Repeat("ab", 48) + `"]}`,
 		"POST /v1/keys/missing-deposits": `{"pubkeys":["0x` + strings.Repeat("ab", 48) + `"]}`,
 		"POST /v1/keys/export-history":   `{"pubkeys":["0x` + strings.Repeat("ab", 48) + `"]}`,

@@ -51,6 +51,7 @@ func (s *Service) Routes() []httpserver.Route {
 	keyChangers := httpserver.Access{Rule: access.Changers, Object: poolOfKey(func(c *httpserver.Call) (string, error) {
 		return c.Param("pubkey"), nil
 	})}
+	keyAdmins := httpserver.Access{Rule: access.Admins, Object: keyChangers.Object}
 	ejectors := httpserver.Access{Rule: access.Changers, Object: poolOfKey(func(c *httpserver.Call) (string, error) {
 		body, err := httpserver.Body[ejectorBody](c)
 		return cmp.Or(body, &ejectorBody{}).ValidatorPubkey, err
@@ -97,6 +98,9 @@ func (s *Service) Routes() []httpserver.Route {
 		op(post, "/v1/keys/missing-deposits", anyPoolAdmins.WithSessions(), onLeader,
 			httpserver.WithBody(s.missingDeposits)),
 		op(post, "/v1/keys/export", admins.NoSessions(), onLeader, httpserver.WithBody(s.exportKeys)),
+		op(post, "/v1/pq/seeds", anyPoolAdmins.NoSessions(), onLeader,
+			httpserver.WithBody(s.discloseAccountSeeds), "dryRun"),
+		op(put, "/v1/pq/keys/{pubkey}", keyAdmins.NoSessions(), onLeader, httpserver.WithBody(s.putPQTrees)),
 		op(post, "/v1/keys/erase", admins.NoSessions(), onLeader, httpserver.WithBody(eraseKeys)),
 		op(post, "/v1/keys/import-history", changers.NoSessions(), onLeader, s.importHistory, "time"),
 		op(post, "/v1/keys/export-history", changers.WithSessions(), onLeader, httpserver.WithBody(s.exportHistory)),

@@ -19,6 +19,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/izar"
+	"github.com/keysteward/keysteward/node/ethereum/leanxmss"
 	"github.com/keysteward/keysteward/node/ethereum/stake"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/ratelimit"
@@ -53,6 +54,8 @@ type Sealer interface {
 	ImportKeys(
 		ctx context.Context, pool string, secrets []*validator.SecretKey, caller *fsmpb.Caller, requestID string,
 	) (fsm.Imported, error)
+	// AccountSeed derives or decrypts the secret of a post-quantum key. The caller must zero it.
+	AccountSeed(ctx context.Context, k *fsmpb.PQKey) (*leanxmss.AccountSeed, error)
 	// InstallSeed encrypts the seed and proposes to store it on behalf of the caller.
 	InstallSeed(ctx context.Context, seed *validator.Seed, caller *fsmpb.Caller, requestID string) error
 	// Sealed reports whether the node is sealed, and why.
@@ -191,6 +194,8 @@ type Service struct {
 	credentials   credentials.Counter
 	offered       offeredKeys
 	exitGroups    exitGroups
+	// treeTurn is held while the trees of a post-quantum key are checked.
+	treeTurn chan struct{}
 }
 
 // New creates the service and registers the metrics of validator keys.
@@ -213,6 +218,7 @@ func New(cfg Config, server httpserver.Config) (*Service, error) {
 		repeatLimit:   ratelimit.New(repeatsPerSecond, repeatsBurst),
 		seedKey:       key,
 		seedRecipient: recipient,
+		treeTurn:      make(chan struct{}, 1),
 	}
 	return s, server.Registry.Register(&keyCollector{
 		state:  server.Node.View,

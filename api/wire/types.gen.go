@@ -4208,6 +4208,15 @@ type OwnClouds struct {
 	Subject       string `json:"subject"`
 }
 
+// PQAccount defines model for PQAccount.
+type PQAccount struct {
+	// Account Its account (ERC-8517), as in the plan.
+	Account int64 `json:"account"`
+
+	// Pubkey The BLS public key of the validator.
+	Pubkey string `json:"pubkey"`
+}
+
 // PQCache defines model for PQCache.
 type PQCache struct {
 	Bytes int64 `json:"bytes"`
@@ -4241,6 +4250,32 @@ type PQCacheSelection struct {
 	Pubkeys []string `json:"pubkeys,omitempty,omitzero"`
 }
 
+// PQKeyChoice The post-quantum key that a validator has or gets, or the obstacle.
+type PQKeyChoice struct {
+	Generation int64 `json:"generation,omitempty,omitzero"`
+	Imported   bool  `json:"imported,omitempty,omitzero"`
+	LogLeaves  int   `json:"logLeaves,omitempty,omitzero"`
+	LogSlots   int   `json:"logSlots,omitempty,omitzero"`
+
+	// Obstacle Why no key can be built, and what to do.
+	Obstacle string `json:"obstacle,omitempty,omitzero"`
+
+	// OtherOnChain The validator has sent or registered another key.
+	OtherOnChain bool `json:"otherOnChain,omitempty,omitzero"`
+
+	// Parameter The first 20 bytes of the post-quantum public key.
+	Parameter string `json:"parameter,omitempty,omitzero"`
+
+	// Pubkey The BLS public key of the validator.
+	Pubkey string `json:"pubkey"`
+
+	// PublicKey Present if the key is built.
+	PublicKey string `json:"publicKey,omitempty,omitzero"`
+
+	// VrfRoot Present if the key is built.
+	VrfRoot string `json:"vrfRoot,omitempty,omitzero"`
+}
+
 // PQPlan Says for each validator whether it gets a post-quantum key or is consolidated at Izar.
 type PQPlan struct {
 	ChainID int64         `json:"chainId"`
@@ -4263,8 +4298,46 @@ type PQPlanEntry struct {
 	Target string `json:"target,omitempty,omitzero"`
 }
 
+// PQSeedRequest Only a dry run needs no recipient.
+type PQSeedRequest struct {
+	ChainID int64 `json:"chainId"`
+
+	// LogLeaves On a custom network, new keys get 2^logLeaves leaves and slots. Absent or 0 means the full size.
+	LogLeaves int `json:"logLeaves,omitempty,omitzero"`
+
+	// Recipient HPKE public key (RFC 9180) for which secrets are encrypted.
+	Recipient Recipient `json:"recipient,omitempty,omitzero"`
+
+	// Validators 1 to 256 validators.
+	Validators []PQAccount `json:"validators"`
+}
+
+// PQSeeds defines model for PQSeeds.
+type PQSeeds struct {
+	Keys []PQKeyChoice `json:"keys"`
+
+	// Secrets One HPKE message in base mode with HKDF-SHA256 and AES-256-GCM, without associated data:
+	// the encapsulated key (32 bytes for KEM 32, 1120 for KEM 25722), then the ciphertext. HPKE's
+	// `info` is a series of texts, each preceded by its length in 4 bytes, big endian. For an
+	// allocation they are `keysteward/v1/allocation-secrets`, cluster ID, namespace, pod and UID.
+	// docs/reference/http-api.md has the other uses, the plaintexts and a test vector.
+	Secrets Sealed `json:"secrets,omitempty,omitzero"`
+}
+
 // PQTree defines model for PQTree.
 type PQTree string
+
+// PQTrees defines model for PQTrees.
+type PQTrees struct {
+	// Proof The proof of possession of an imported key, at the leaf that its import has reserved.
+	Proof []byte `json:"proof,omitempty,omitzero"`
+
+	// PublicKey 40 bytes in hexadecimal.
+	PublicKey string `json:"publicKey"`
+
+	// VrfRoot 40 bytes in hexadecimal.
+	VrfRoot string `json:"vrfRoot"`
+}
 
 // Pace The leader's limits on new deposits.
 type Pace struct {
@@ -6260,6 +6333,12 @@ type CheckPQRoomParams struct {
 	Bytes int64 `form:"bytes" json:"bytes"`
 }
 
+// DiscloseAccountSeedsParams defines parameters for DiscloseAccountSeeds.
+type DiscloseAccountSeedsParams struct {
+	// DryRun Say which keys these are, and neither change nor disclose anything.
+	DryRun bool `form:"dryRun,omitempty" json:"dryRun,omitempty,omitzero"`
+}
+
 // GetRestoreParams defines parameters for GetRestore.
 type GetRestoreParams struct {
 	Consistency GetRestoreParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
@@ -6864,8 +6943,14 @@ type OfferKeysJSONRequestBody = OfferRequest
 // RegisterOffersJSONRequestBody defines body for RegisterOffers for application/json ContentType.
 type RegisterOffersJSONRequestBody = Registration
 
+// PutPQTreesJSONRequestBody defines body for PutPQTrees for application/json ContentType.
+type PutPQTreesJSONRequestBody = PQTrees
+
 // MissingPQCachesJSONRequestBody defines body for MissingPQCaches for application/json ContentType.
 type MissingPQCachesJSONRequestBody = PQCacheSelection
+
+// DiscloseAccountSeedsJSONRequestBody defines body for DiscloseAccountSeeds for application/json ContentType.
+type DiscloseAccountSeedsJSONRequestBody = PQSeedRequest
 
 // ConfirmRestoreJSONRequestBody defines body for ConfirmRestore for application/json ContentType.
 type ConfirmRestoreJSONRequestBody = RestoreWord
