@@ -288,8 +288,11 @@ func (w depositTxn) putStakeChange(s *fsmpb.StakeChange, action auditaction.Acti
 const (
 	// indexChangesOfKey has all changes by public key.
 	indexChangesOfKey = "key"
-	// indexOpenChanges has the planned and pending changes, oldest first.
+	// indexOpenChanges has the planned and pending changes, oldest first, without those of
+	// indexPlannedPQ.
 	indexOpenChanges = "open"
+	// indexPlannedPQ has the planned post-quantum requests by ID.
+	indexPlannedPQ = "planned_pq"
 	// indexTopUps has the signed top-ups, oldest first.
 	indexTopUps = "top_ups"
 	// indexAwaitsVerdict has the stake changes whose transaction is finalized, but whose effect on
@@ -299,6 +302,10 @@ const (
 
 func isOpenChange(s *fsmpb.StakeChange) bool {
 	return s.GetState() == fsmpb.StakeChange_STATE_PLANNED || s.GetState() == fsmpb.StakeChange_STATE_PENDING
+}
+
+func isPlannedPQ(s *fsmpb.StakeChange) bool {
+	return IsPQChange(s) && s.GetState() == fsmpb.StakeChange_STATE_PLANNED
 }
 
 func awaitsVerdict(s *fsmpb.StakeChange) bool { return s.GetVerdict() == fsmpb.Verdict_VERDICT_AWAITED }
@@ -329,7 +336,14 @@ func (v *View) OpenStakeChangeOf(pubkey []byte) *fsmpb.StakeChange {
 	return nil
 }
 
-// OpenStakeChanges iterates over planned and pending changes, oldest first.
+// PlannedPQChanges iterates over the post-quantum requests that are not signed yet, in the order of
+// planning.
+func (v *View) PlannedPQChanges() iter.Seq[*fsmpb.StakeChange] {
+	return rows(v.txn, tableStakeChanges, indexPlannedPQ)
+}
+
+// OpenStakeChanges iterates over planned and pending changes, oldest first. It leaves out those of
+// [View.PlannedPQChanges], of which there can be one for each validator.
 func (v *View) OpenStakeChanges() iter.Seq[*fsmpb.StakeChange] {
 	return rows(v.txn, tableStakeChanges, indexOpenChanges)
 }

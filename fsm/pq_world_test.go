@@ -227,10 +227,7 @@ func (w *pqWorld) issue() {
 // sign is the deposit controller, which also reads the logs first.
 func (w *pqWorld) sign() {
 	w.readLogs()
-	for s := range w.r.View().OpenStakeChanges() {
-		if s.GetState() != fsmpb.StakeChange_STATE_PLANNED {
-			continue
-		}
+	for s := range w.r.View().PlannedPQChanges() {
 		nonce := w.r.account().GetNextNonce()
 		attempt := &fsmpb.Attempt{Nonce: nonce, Raw: []byte("tx"), TxHash: sumOf(orderKey(nonce))}
 		if w.try(&fsmpb.SignStakeChange{Id: s.GetId(), Attempt: attempt}).Refusal != nil {

@@ -154,6 +154,20 @@ func topUpWithFault(t *testing.T, c *chaintest.Chain, fault string, step int, pr
 	s, key := stakedScene(t, c, step)
 	s.planChange("x", topUpOf(key, 5))
 	prepare(s)
+	return s.withFault(fault, step, func() {
+		s.planChange("x", topUpOf(key, 5)) // the operator repeats it
+		s.completeChange("x", fsmpb.StakeChange_STATE_FINAL)
+	}, func() {
+		require.Equal(t, []uint64{64, 5}, s.paidETH(key), "step %d", step)
+		require.Empty(t, s.Status(), "an own top-up is no third-party deposit")
+	})
+}
+
+// withFault runs a leader up to a fault at one step. Then it calls complete, lets a paused leader
+// continue, and calls check.
+func (s *scene) withFault(fault string, step int, complete, check func()) (reached bool) {
+	t := s.t
+	t.Helper()
 	ctx, die := context.WithCancel(t.Context())
 	defer die()
 	paused, wake := context.WithCancel(t.Context())
@@ -180,13 +194,11 @@ func topUpWithFault(t *testing.T, c *chaintest.Chain, fault string, step int, pr
 	}
 	s.Front.Hook(nil, nil)
 	s.Front.Refusing(nil)
-	s.planChange("x", topUpOf(key, 5)) // the operator repeats it
-	s.completeChange("x", fsmpb.StakeChange_STATE_FINAL)
+	complete()
 	wake()
 	<-ended
 	s.mine()
-	require.Equal(t, []uint64{64, 5}, s.paidETH(key), "step %d", step)
-	require.Empty(t, s.Status(), "an own top-up is no third-party deposit")
+	check()
 	return x.isSprung()
 }
 

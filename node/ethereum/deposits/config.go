@@ -20,6 +20,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/depositindex"
 	"github.com/keysteward/keysteward/node/ethereum/funding"
 	"github.com/keysteward/keysteward/node/ethereum/izar"
+	"github.com/keysteward/keysteward/node/ethereum/pq"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/outside"
 	"github.com/keysteward/keysteward/node/tracing"
@@ -81,6 +82,11 @@ type Config struct {
 	CheckForks func() watcher.ForkCheck
 	// Izar makes new deposits and top-ups wait while it applies. It may be nil.
 	Izar izar.Hold
+	// ReadPQLogs returns once the state has the logs of the registration contract up to the head.
+	// If it is nil, no post-quantum request is signed.
+	ReadPQLogs func(context.Context) error
+	// PQPhase says how near the end of registration is. It may be nil, and must not block.
+	PQPhase func() pq.Phase
 	// AmountGwei is the stake per key in gwei; validator.CheckAmount must accept it.
 	AmountGwei uint64
 	// InFlight is the maximum number of deposits that are signed and not yet included, 1 to

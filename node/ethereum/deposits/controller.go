@@ -81,6 +81,7 @@ type Controller struct {
 	// stake changes.
 	verdictsAt uint64
 	laterFork  laterFork
+	pqSender   pqSender
 	// includedLogged prevents repeated "deposit included" log lines. A key is removed when its
 	// deposit is final.
 	includedLogged map[validator.PublicKey]bool
@@ -118,6 +119,7 @@ func (c *Controller) Index() *depositindex.Index { return c.index }
 // time.
 func (c *Controller) Run(ctx context.Context, s Session) error {
 	defer c.metrics.reset()
+	defer c.endPQSending()
 	c.thirdParty = thirdPartySearch{}
 	c.head = headWatch{}
 	c.offersChecked = [2]uint64{}
@@ -171,7 +173,7 @@ func hasWork(view *fsm.View) bool { return hasWorkOnChain(view) || missingKeys(v
 func hasWorkOnChain(view *fsm.View) bool {
 	hasTransactions := hasAny(view.ToSign()) || hasAny(chain.OpenDeposits(view)) || hasAny(view.OpenStakeChanges())
 	hasImports := hasAny(view.KeysWithDepositCheck(fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING))
-	return hasTransactions || hasImports
+	return hasTransactions || hasImports || hasAny(view.PlannedPQChanges())
 }
 
 // depositIteration is one iteration of the control loop. Its methods are the steps of the loop, and
@@ -192,6 +194,10 @@ type depositIteration struct {
 	// forkWait is why deposits with BLS credentials wait. It is valid once forksRead is set.
 	forkWait  *waiting.Reason
 	forksRead bool
+	// accountChecked is set once the steps before the signing of stake changes have passed.
+	accountChecked bool
+	// pqWait is why post-quantum requests wait, or nil.
+	pqWait *waiting.Reason
 }
 
 // iterate runs one iteration of the control loop, step by step, until a step returns an error. A
@@ -233,13 +239,22 @@ func (c *Controller) iterate(ctx context.Context, s Session) error {
 			return it.reportFailure(ctx, err)
 		}
 	}
+	return it.finish(ctx)
+}
+
+// finish runs the steps that do not depend on why deposits wait.
+func (it *depositIteration) finish(ctx context.Context) error {
+	err := it.sendPQRequests(ctx)
+	if err != nil {
+		return it.reportFailure(ctx, err)
+	}
 	if err := it.watchGenesis(ctx); err != nil && (ctx.Err() != nil || it.addIfReason(err) != nil) {
 		return it.reportFailure(ctx, err)
 	}
 	it.reportThirdParty()
 	it.reportIzar()
-	if c.client != nil {
-		c.clients.SwitchClient(it.reasons...)
+	if it.client != nil {
+		it.clients.SwitchClient(it.reasons...)
 	}
 	return it.reportStatus(ctx)
 }
@@ -263,7 +278,7 @@ func (it *depositIteration) steps() []func(context.Context) error {
 	return []func(context.Context) error{
 		it.readChain, it.watch, it.watchChanges, it.replaceStuck, it.send, it.openAccount,
 		it.recoverNonces, it.handleForeignNonces,
-		it.stopAtUnknownFork, it.signChanges, it.recordVerdicts,
+		it.stopAtUnknownFork, it.noteAccountChecked, it.signChanges, it.recordVerdicts,
 		it.readEvents, it.searchSeed, it.searchStartIndexes, it.retireForeign, it.findThirdParty,
 		it.checkImports, it.watchOffers, it.recordFinal, it.sign, it.send, it.noteCaughtUp,
 	}

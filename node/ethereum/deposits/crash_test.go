@@ -106,6 +106,7 @@ func testFaults(t *testing.T, stride int) {
 		"response is lost":       testResponseIsLost,
 		"leader is paused":       testLeaderIsPaused,
 		"top-up is paid once":    testTopUpIsPaidOnce,
+		"pq requests go once":    testPQRequestsAreSentOnce,
 		"fee cap is lowered":     testOverpricedTopUpIsPaidOnce,
 		"execution client fails": testClientFails,
 	} {

@@ -17,7 +17,7 @@ import (
 
 // A stake change is an operation on an existing validator: a top-up, a withdrawal, an exit or a
 // consolidation. All but top-ups are "requests", which go to a system contract (EIP-7002,
-// EIP-7251).
+// EIP-7251). Post-quantum requests have their own rules, in pqsign.go.
 
 // plannedForMS is how long a stake change may wait for its signature, in milliseconds of cluster
 // time. After that, the checks of the validator would be outdated, and the operator would no longer
@@ -87,7 +87,7 @@ func (it *depositIteration) signChanges(ctx context.Context) error {
 		return nil //nolint:nilerr // chooseKeys adds the reason
 	}
 	for _, s := range planned {
-		if isRequest(s) && it.requestsInFlight() >= maxRequestsInFlight {
+		if isRequest(s) && it.changesInFlight(isRequest) >= maxRequestsInFlight {
 			continue
 		}
 		if err := it.signChange(ctx, s); err != nil {
@@ -98,12 +98,13 @@ func (it *depositIteration) signChanges(ctx context.Context) error {
 }
 
 func isRequest(s *fsmpb.StakeChange) bool {
-	return s.GetOperation().GetKind() != fsmpb.StakeOperation_KIND_TOP_UP
+	return s.GetOperation().GetKind() != fsmpb.StakeOperation_KIND_TOP_UP && !fsm.IsPQChange(s)
 }
 
-func (it *depositIteration) requestsInFlight() (n int) {
+// changesInFlight counts the changes of a kind that are signed and not included.
+func (it *depositIteration) changesInFlight(isOfKind func(*fsmpb.StakeChange) bool) (n int) {
 	for _, s := range changesIn(it.session.View(), fsmpb.StakeChange_STATE_PENDING) {
-		if isRequest(s) && it.isOwnTransaction(s) && s.GetAttempts()[0].GetNonce() >= it.chain.latest {
+		if isOfKind(s) && it.isOwnTransaction(s) && s.GetAttempts()[0].GetNonce() >= it.chain.latest {
 			n++
 		}
 	}
@@ -115,6 +116,10 @@ func (it *depositIteration) signChange(ctx context.Context, s *fsmpb.StakeChange
 	if err != nil {
 		return it.failChange(ctx, s, "not signed: "+err.Error())
 	}
+	return it.logChange(ctx, s, attempt)
+}
+
+func (it *depositIteration) logChange(ctx context.Context, s *fsmpb.StakeChange, attempt *fsmpb.Attempt) error {
 	if _, err := it.session.Propose(ctx, signedChange(s, attempt)); err != nil {
 		return fmt.Errorf("log %s: %w", describeTransaction(s), err)
 	}

@@ -26,6 +26,7 @@ func (it *depositIteration) reportStatus(ctx context.Context) error {
 	if len(it.reasons) > 0 {
 		now = *it.reasons[0]
 	}
+	now = it.withPQWait(now)
 	funds, err := it.countFunds()
 	if err != nil {
 		return err

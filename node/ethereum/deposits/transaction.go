@@ -51,7 +51,10 @@ func describeTransaction(t transaction) string {
 }
 
 func gasLimitOf(t transaction) uint64 {
-	if _, ok := t.(*fsmpb.StakeChange); ok {
+	switch s, isChange := t.(*fsmpb.StakeChange); {
+	case fsm.IsPQChange(s):
+		return stake.PQGasLimit
+	case isChange:
 		return stake.GasLimit
 	}
 	return gasLimit

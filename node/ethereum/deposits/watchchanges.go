@@ -1,13 +1,16 @@
 package deposits
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/ethereum/go-ethereum/common/hexutil"
 	"github.com/ethereum/go-ethereum/rpc"
 
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/chain"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
@@ -17,6 +20,7 @@ import (
 // consolidation) once that outcome is final. Until then the change stays pending, so its
 // transaction is sent again after a reorg.
 func (it *depositIteration) watchChanges(ctx context.Context) error {
+	var pqRequests []*fsmpb.StakeChange
 	for _, s := range changesIn(it.view, fsmpb.StakeChange_STATE_PENDING) {
 		if !it.isForThisChain(s) {
 			continue
@@ -25,13 +29,49 @@ func (it *depositIteration) watchChanges(ctx context.Context) error {
 		if s.GetAttempts()[0].GetNonce() >= nextNonce {
 			continue
 		}
-		outcome, err := it.outcomeOf(ctx, s)
-		if err == nil && outcome != nil {
-			err = it.finishChange(ctx, s, outcome)
+		if fsm.IsPQChange(s) {
+			pqRequests = append(pqRequests, s)
+			continue
 		}
+		_, err := it.watchChange(ctx, s)
 		if err != nil {
 			return err
 		}
+	}
+	return it.watchPQRequests(ctx, pqRequests)
+}
+
+func (it *depositIteration) watchChange(ctx context.Context, s *fsmpb.StakeChange) (finished bool, err error) {
+	outcome, err := it.outcomeOf(ctx, s)
+	if err != nil || outcome == nil {
+		return false, err
+	}
+	return true, it.finishChange(ctx, s, outcome)
+}
+
+// watchPQRequests takes the post-quantum requests whose nonces are used. A thousand can wait for
+// finality, and they reach it in the order of their nonces. So the first that is not final saves
+// the lookups of its account's others.
+func (it *depositIteration) watchPQRequests(ctx context.Context, used []*fsmpb.StakeChange) error {
+	slices.SortFunc(used, func(a, b *fsmpb.StakeChange) int {
+		return cmp.Compare(a.GetAttempts()[0].GetNonce(), b.GetAttempts()[0].GetNonce())
+	})
+	waits := make(map[common.Address]bool)
+	lookups := 0
+	for _, s := range used {
+		for _, a := range s.GetAttempts() {
+			it.skipSend[common.Hash(a.GetTxHash())] = true
+		}
+		account := common.Address(s.GetAccount())
+		if waits[account] || lookups == maxPQOutcomes {
+			continue
+		}
+		lookups++
+		finished, err := it.watchChange(ctx, s)
+		if err != nil {
+			return err
+		}
+		waits[account] = !finished
 	}
 	return nil
 }

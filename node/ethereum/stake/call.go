@@ -55,6 +55,8 @@ func Contract(network validator.Network, op *fsmpb.StakeOperation) common.Addres
 		return network.DepositContract
 	case fsmpb.StakeOperation_KIND_CONSOLIDATION:
 		return params.ConsolidationQueueAddress
+	case fsmpb.StakeOperation_KIND_PQ_REQUEST:
+		return common.BytesToAddress(op.GetContract())
 	default:
 		return params.WithdrawalQueueAddress
 	}

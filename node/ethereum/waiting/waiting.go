@@ -61,6 +61,8 @@ const (
 	// BeforeIzar means that a new validator may not be ready for the Izar fork. Signed deposits
 	// continue.
 	BeforeIzar Code = "before-izar"
+	// PQRequests means that post-quantum requests wait. Deposits continue.
+	PQRequests Code = "pq-requests"
 	// InsufficientFunds means that the balance of the funding account is too low for the next
 	// deposit.
 	InsufficientFunds Code = "insufficient-funds"

@@ -214,6 +214,12 @@ func waitingItem(f *facts.Facts, status *fsmpb.DepositStatus) Item {
 		Command: depositsListCommand,
 		Brief:   briefly(withReason("Reason "+string(code), depositwait.Summary(code)), adviceDepositsWait),
 	}
+	if code == waiting.PQRequests {
+		it.Title = "Post-quantum requests wait"
+		it.Action = "Remove the cause. The funding account then sends them automatically."
+		it.Command = "keysteward deposits changes --state planned"
+		it.Scope = scope.Cluster()
+	}
 	if code != waiting.InsufficientFunds {
 		return it
 	}
