@@ -1304,6 +1304,32 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/StakeChange"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/pq/requests:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: issuePQRequests
+      tags: [deposits]
+      summary: Make the post-quantum requests that a plan still needs
+      description: |
+        For 1 to 1,000 entries; a target and its sources belong in one call. Repeating it sends nothing
+        twice. The whole call fails for another chain, key or account than the cluster's, if the earlier
+        requests cannot be read, and once registration has closed. Only a caller without limits may set both
+        `send` and `replace`. Roles: admin.
+      parameters:
+        - {name: dryRun, in: query, schema: {type: boolean}, description: "Check the entries, and make no request."}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PQRegistration"}
+      responses:
+        "200":
+          description: A result for each entry, keys before consolidations.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PQRequests"}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/stake-preview:
     parameters:
       - {$ref: "#/components/parameters/Forward"}
@@ -5943,7 +5969,7 @@ components:
       additionalProperties: false
       required: [kind, pubkey]
       properties:
-        kind: {type: string, enum: [top-up, withdrawal, exit, consolidation]}
+        kind: {type: string, enum: [top-up, withdrawal, exit, consolidation, pq-request], description: "Only `/v1/pq/requests` makes a `pq-request`. With a target it is a consolidation at Izar, and otherwise it registers a key."}
         pubkey: {type: string}
         amountGwei: {type: integer, format: int64, description: Of a top-up or withdrawal.}
         target: {type: string, description: "Key that gets the stake in a consolidation. If it is `pubkey`, that validator becomes compounding."}
@@ -5961,13 +5987,46 @@ components:
         beaconChain:
           type: string
           description: "What the beacon chain did with a finalized withdrawal, exit or consolidation: `awaited`, `accepted`, `ignored` or `unknown`. Absent if it is not checked, as without a beacon node."
-        reason: {type: string, description: "Why it failed, or why its outcome is unknown."}
+        reason: {type: string, description: "Why it failed, why its outcome is unknown, or why a planned `pq-request` waits."}
         chainId: {type: integer, format: int64}
         account: {type: string}
         plannedAt: {type: string, format: date-time}
         attempts: {type: array, items: {$ref: "#/components/schemas/Attempt"}}
         txHash: {type: string, description: "The finalized transaction, else the newest attempt."}
         blockNumber: {type: integer, format: int64}
+    PQRegistration:
+      type: object
+      additionalProperties: false
+      required: [plan]
+      properties:
+        plan: {$ref: "#/components/schemas/PQPlan"}
+        send: {type: boolean, description: "The funding account sends the requests. Otherwise the answer has their calldata."}
+        replace: {type: boolean, description: "A request may replace another that counts or is in a file."}
+    PQRequests:
+      type: object
+      additionalProperties: false
+      required: [requests]
+      properties:
+        contract: {type: string, description: "The address of the registration contract. Absent if the cluster cannot confirm it."}
+        warnings: {type: array, items: {type: string}}
+        requests: {type: array, items: {$ref: "#/components/schemas/PQRequestResult"}}
+    PQRequestResult:
+      type: object
+      additionalProperties: false
+      required: [pubkey, outcome]
+      properties:
+        pubkey: {type: string}
+        target: {type: string}
+        owner: {type: string, description: "The withdrawal address, which alone can send the request."}
+        outcome: {$ref: "#/components/schemas/PQOutcome"}
+        reason: {type: string, description: Why it is refused.}
+        calldata: {type: string, description: "Of an issued request, without `send` and `dryRun`."}
+        prunedLeaves: {type: integer, format: int64, description: The number of leaves of a pruned key.}
+        stakeChange: {type: string, description: The ID of the stake change that sends it.}
+    PQOutcome:
+      type: string
+      enum: [issued, sending, on-chain, refused]
+      description: "`issued`: the request was needed, and this call makes it. `sending`: the funding account has it already. `on-chain`: it was sent before."
     StakeChangePage:
       type: object
       additionalProperties: false

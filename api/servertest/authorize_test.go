@@ -91,6 +91,7 @@ var routeRights = map[string]rights{
 	"GET /v1/stake-changes":                         {"admin operator viewer", shown, nothing},
 	"GET /v1/stake-changes/{id}":                    {"admin operator viewer", shown, nothing},
 	"PUT /v1/stake-changes/{id}":                    {"admin", nothing, nothing},
+	"POST /v1/pq/requests":                          {"admin", nothing, nothing},
 	"POST /v1/keys/preview-compounding":             {"admin operator", nothing, nothing},
 	"POST /v1/stake-preview":                        {"admin operator", nothing, nothing},
 	"GET /v1/deposits/{pubkey}":                     {"admin operator viewer", shown, nothing},

@@ -84,6 +84,8 @@ var mayBeEmpty = map[string]string{
 	"PQSeedRequest":    "logLeaves recipient",
 	"PQTrees":          "proof",
 	"PauseTargets":     "all pods pools pubkeys",
+	"PQRegistration":   "replace send",
+	"PQPlanEntry":      "account effectiveBalance sweepThreshold target",
 	"Person":           "email reason subject",
 	"PoolSharing":      "groups keys",
 	"PoolSpec":         "builderBoostFactor builders compounding gasLimit graffiti minBidGwei withdrawalAddress",

@@ -6,6 +6,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/leanxmss"
+	"github.com/keysteward/keysteward/node/ethereum/pq"
 	"github.com/keysteward/keysteward/node/ethereum/pqcache"
 )
 
@@ -14,6 +15,8 @@ type PQConfig struct {
 	Caches PQCaches
 	// Chain is nil without an execution client and without a beacon node.
 	Chain PQChain
+	// Phase says how near the end of registration is. It may be nil, and must not block.
+	Phase func() pq.Phase
 }
 
 // PQCaches has the caches of post-quantum keys, which each member keeps as files.

@@ -127,6 +127,8 @@ func (s *Service) Routes() []httpserver.Route {
 		op(get, "/v1/stake-changes", ownReaders.WithSessions(), reads, listStakeChanges, "cursor", "limit"),
 		op(get, "/v1/stake-changes/{id}", ownReaders.WithSessions(), reads, getStakeChange),
 		op(put, "/v1/stake-changes/{id}", admins.NoSessions(), onLeader, httpserver.WithBody(s.changeStake)),
+		op(post, "/v1/pq/requests", anyPoolAdmins.NoSessions(), onLeader, httpserver.WithBody(s.issuePQRequests),
+			"dryRun"),
 		op(post, "/v1/stake-preview", changers.WithSessions(), onLeader, httpserver.WithBody(s.previewStake)),
 		op(post, "/v1/keys/preview-compounding", changers.WithSessions(), onLeader,
 			httpserver.WithBody(s.previewCompounding)),

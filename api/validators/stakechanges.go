@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/depositwait"
 	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
@@ -15,12 +16,18 @@ import (
 
 var stakeChangeID = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
 
+// pqChangeID matches the IDs that the state machine gives to post-quantum requests.
+var pqChangeID = regexp.MustCompile(`^pq-[0-9]{12,}$`)
+
 // changeStake plans a top-up, withdrawal or consolidation, which the deposit controller then signs.
 func (s *Service) changeStake(c *httpserver.Call, body wire.StakeOperation) (httpserver.Answer, error) {
 	id := c.Param("id")
 	if !stakeChangeID.MatchString(id) {
 		return httpserver.Answer{}, problem.BadField("id",
 			"expected 1 to 100 letters, digits, dots, hyphens and underscores, starting with a letter or digit")
+	}
+	if pqChangeID.MatchString(id) {
+		return httpserver.Answer{}, problem.BadField("id", "%s is reserved for post-quantum requests: choose another", id)
 	}
 	op, err := parseOperation(body)
 	if err != nil {
@@ -76,7 +83,7 @@ func getStakeChange(c *httpserver.Call) (httpserver.Answer, error) {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "stake change %s does not exist",
 			problem.Quote(c.Param("id")))
 	}
-	return httpserver.OK(stakeChangeOf(change)), nil
+	return httpserver.OK(visibleState{c}.stakeChange(change)), nil
 }
 
 func listStakeChanges(c *httpserver.Call) (httpserver.Answer, error) {
@@ -90,13 +97,22 @@ func listStakeChanges(c *httpserver.Call) (httpserver.Answer, error) {
 			list.NextCursor = change.GetId()
 			break
 		}
-		list.Changes = append(list.Changes, stakeChangeOf(change))
+		list.Changes = append(list.Changes, visibleState{c}.stakeChange(change))
 	}
 	return httpserver.OK(list), nil
 }
 
 func (r visibleState) seesChange(s *fsmpb.StakeChange) bool {
 	return r.seesAll() || r.key(s.GetOperation().GetPubkey()) != nil
+}
+
+// stakeChange adds why a planned post-quantum request waits, which can last for days.
+func (r visibleState) stakeChange(s *fsmpb.StakeChange) wire.StakeChange {
+	w := stakeChangeOf(s)
+	if fsm.IsPQChange(s) && s.GetState() == fsmpb.StakeChange_STATE_PLANNED {
+		w.Reason = depositwait.OfPQRequests(r.View, &r.Caller)
+	}
+	return w
 }
 
 func stakeChangeOf(s *fsmpb.StakeChange) wire.StakeChange {
@@ -126,6 +142,9 @@ func operationOf(op *fsmpb.StakeOperation) wire.StakeOperation {
 		Pubkey:     httpserver.Hex(op.GetPubkey()),
 		Target:     httpserver.Hex(op.GetTarget()),
 		AmountGwei: httpserver.Int(op.GetAmountGwei()),
+	}
+	if op.GetKind() == fsmpb.StakeOperation_KIND_PQ_REQUEST {
+		w.Kind, w.Target = wire.StakeOperationKindPqRequest, httpserver.Hex(op.GetPqRequest().GetTarget())
 	}
 	for name, kind := range stakeKinds {
 		if kind == op.GetKind() {

@@ -96,7 +96,7 @@ func (s *Service) keepRunningWarning(c *httpserver.Call) string {
 func parseOperation(body wire.StakeOperation) (op *fsmpb.StakeOperation, err error) {
 	needsAmount := body.Kind == wire.StakeOperationKindTopUp || body.Kind == wire.StakeOperationKindWithdrawal
 	switch {
-	case !body.Kind.Valid():
+	case stakeKinds[body.Kind] == fsmpb.StakeOperation_KIND_UNSPECIFIED:
 		return nil, problem.BadField("kind", "must be top-up, withdrawal, exit or consolidation")
 	case body.AmountGwei < 0 || needsAmount != (body.AmountGwei > 0):
 		return nil, problem.BadField("amountGwei",

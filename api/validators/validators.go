@@ -9,6 +9,7 @@ import (
 	"crypto/hpke"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
@@ -195,7 +196,8 @@ type Service struct {
 	offered       offeredKeys
 	exitGroups    exitGroups
 	// treeTurn is held while the trees of a post-quantum key are checked.
-	treeTurn chan struct{}
+	treeTurn  chan struct{}
+	pqIssuing sync.Mutex
 }
 
 // New creates the service and registers the metrics of validator keys.

@@ -605,6 +605,30 @@ func (e ObjectKind) Valid() bool {
 	}
 }
 
+// Defines values for PQOutcome.
+const (
+	PQOutcomeIssued  PQOutcome = "issued"
+	PQOutcomeOnChain PQOutcome = "on-chain"
+	PQOutcomeRefused PQOutcome = "refused"
+	PQOutcomeSending PQOutcome = "sending"
+)
+
+// Valid indicates whether the value is a known member of the PQOutcome enum.
+func (e PQOutcome) Valid() bool {
+	switch e {
+	case PQOutcomeIssued:
+		return true
+	case PQOutcomeOnChain:
+		return true
+	case PQOutcomeRefused:
+		return true
+	case PQOutcomeSending:
+		return true
+	default:
+		return false
+	}
+}
+
 // Defines values for PQTree.
 const (
 	PQTreeVrf  PQTree = "vrf"
@@ -759,6 +783,7 @@ func (e StakeChangeState) Valid() bool {
 const (
 	StakeOperationKindConsolidation StakeOperationKind = "consolidation"
 	StakeOperationKindExit          StakeOperationKind = "exit"
+	StakeOperationKindPqRequest     StakeOperationKind = "pq-request"
 	StakeOperationKindTopUp         StakeOperationKind = "top-up"
 	StakeOperationKindWithdrawal    StakeOperationKind = "withdrawal"
 )
@@ -769,6 +794,8 @@ func (e StakeOperationKind) Valid() bool {
 	case StakeOperationKindConsolidation:
 		return true
 	case StakeOperationKindExit:
+		return true
+	case StakeOperationKindPqRequest:
 		return true
 	case StakeOperationKindTopUp:
 		return true
@@ -4276,6 +4303,9 @@ type PQKeyChoice struct {
 	VrfRoot string `json:"vrfRoot,omitempty,omitzero"`
 }
 
+// PQOutcome `issued`: the request was needed, and this call makes it. `sending`: the funding account has it already. `on-chain`: it was sent before.
+type PQOutcome string
+
 // PQPlan Says for each validator whether it gets a post-quantum key or is consolidated at Izar.
 type PQPlan struct {
 	ChainID int64         `json:"chainId"`
@@ -4296,6 +4326,49 @@ type PQPlanEntry struct {
 
 	// Target The BLS public key of the validator that gets the stake.
 	Target string `json:"target,omitempty,omitzero"`
+}
+
+// PQRegistration defines model for PQRegistration.
+type PQRegistration struct {
+	// Plan Says for each validator whether it gets a post-quantum key or is consolidated at Izar.
+	Plan PQPlan `json:"plan"`
+
+	// Replace A request may replace another that counts or is in a file.
+	Replace bool `json:"replace,omitempty,omitzero"`
+
+	// Send The funding account sends the requests. Otherwise the answer has their calldata.
+	Send bool `json:"send,omitempty,omitzero"`
+}
+
+// PQRequestResult defines model for PQRequestResult.
+type PQRequestResult struct {
+	// Calldata Of an issued request, without `send` and `dryRun`.
+	Calldata string `json:"calldata,omitempty,omitzero"`
+
+	// Outcome `issued`: the request was needed, and this call makes it. `sending`: the funding account has it already. `on-chain`: it was sent before.
+	Outcome PQOutcome `json:"outcome"`
+
+	// Owner The withdrawal address, which alone can send the request.
+	Owner string `json:"owner,omitempty,omitzero"`
+
+	// PrunedLeaves The number of leaves of a pruned key.
+	PrunedLeaves int64  `json:"prunedLeaves,omitempty,omitzero"`
+	Pubkey       string `json:"pubkey"`
+
+	// Reason Why it is refused.
+	Reason string `json:"reason,omitempty,omitzero"`
+
+	// StakeChange The ID of the stake change that sends it.
+	StakeChange string `json:"stakeChange,omitempty,omitzero"`
+	Target      string `json:"target,omitempty,omitzero"`
+}
+
+// PQRequests defines model for PQRequests.
+type PQRequests struct {
+	// Contract The address of the registration contract. Absent if the cluster cannot confirm it.
+	Contract string            `json:"contract,omitempty,omitzero"`
+	Requests []PQRequestResult `json:"requests"`
+	Warnings []string          `json:"warnings,omitempty,omitzero"`
 }
 
 // PQSeedRequest Only a dry run needs no recipient.
@@ -5510,7 +5583,7 @@ type StakeChange struct {
 	Operation   StakeOperation `json:"operation"`
 	PlannedAt   time.Time      `json:"plannedAt"`
 
-	// Reason Why it failed, or why its outcome is unknown.
+	// Reason Why it failed, why its outcome is unknown, or why a planned `pq-request` waits.
 	Reason string `json:"reason,omitempty,omitzero"`
 
 	// State `final`: the transaction succeeded in a finalized block; see `beaconChain`. `failed`: not signed, reverted, or ignored by the beacon chain. `unknown`: it may have been executed.
@@ -5532,15 +5605,17 @@ type StakeChangePage struct {
 // StakeOperation defines model for StakeOperation.
 type StakeOperation struct {
 	// AmountGwei Of a top-up or withdrawal.
-	AmountGwei int64              `json:"amountGwei,omitempty,omitzero"`
-	Kind       StakeOperationKind `json:"kind"`
-	Pubkey     string             `json:"pubkey"`
+	AmountGwei int64 `json:"amountGwei,omitempty,omitzero"`
+
+	// Kind Only `/v1/pq/requests` makes a `pq-request`. With a target it is a consolidation at Izar, and otherwise it registers a key.
+	Kind   StakeOperationKind `json:"kind"`
+	Pubkey string             `json:"pubkey"`
 
 	// Target Key that gets the stake in a consolidation. If it is `pubkey`, that validator becomes compounding.
 	Target string `json:"target,omitempty,omitzero"`
 }
 
-// StakeOperationKind defines model for StakeOperation.Kind.
+// StakeOperationKind Only `/v1/pq/requests` makes a `pq-request`. With a target it is a consolidation at Izar, and otherwise it registers a key.
 type StakeOperationKind string
 
 // StakePreview defines model for StakePreview.
@@ -6327,6 +6402,12 @@ type PutPQCacheParams struct {
 	VrfRoot string `form:"vrfRoot,omitempty" json:"vrfRoot,omitempty,omitzero"`
 }
 
+// IssuePQRequestsParams defines parameters for IssuePQRequests.
+type IssuePQRequestsParams struct {
+	// DryRun Check the entries, and make no request.
+	DryRun bool `form:"dryRun,omitempty" json:"dryRun,omitempty,omitzero"`
+}
+
 // CheckPQRoomParams defines parameters for CheckPQRoom.
 type CheckPQRoomParams struct {
 	// Bytes The size of the new caches.
@@ -6948,6 +7029,9 @@ type PutPQTreesJSONRequestBody = PQTrees
 
 // MissingPQCachesJSONRequestBody defines body for MissingPQCaches for application/json ContentType.
 type MissingPQCachesJSONRequestBody = PQCacheSelection
+
+// IssuePQRequestsJSONRequestBody defines body for IssuePQRequests for application/json ContentType.
+type IssuePQRequestsJSONRequestBody = PQRegistration
 
 // DiscloseAccountSeedsJSONRequestBody defines body for DiscloseAccountSeeds for application/json ContentType.
 type DiscloseAccountSeedsJSONRequestBody = PQSeedRequest

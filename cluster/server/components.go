@@ -36,6 +36,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
 	"github.com/keysteward/keysteward/node/ethereum/epochs"
 	"github.com/keysteward/keysteward/node/ethereum/keys"
+	"github.com/keysteward/keysteward/node/ethereum/pq"
 	"github.com/keysteward/keysteward/node/ethereum/pqcache"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
@@ -217,6 +218,11 @@ func (o *options) addServices(
 	if err := o.addBeaconToDeposits(&depositConfig); err != nil {
 		return err
 	}
+	chain, err := o.deposits.beaconChain()
+	if err != nil {
+		return err
+	}
+	depositConfig.PQPhase = func() pq.Phase { return c.pqPhase(chain) }
 	depositConfig.CheckForks = c.checkForks
 	depositConfig.Izar = o.deposits.izarHold(depositConfig, c.schedulesIzar)
 	c.depositSettings = depositConfig.DepositSettings()
@@ -242,10 +248,6 @@ func (o *options) addServices(
 		o.statefulSet.open(c, o.callers.kubernetes),
 		o.backup.addSchedule(c, o.version, c.metrics),
 	)
-	if err != nil {
-		return err
-	}
-	chain, err := o.deposits.beaconChain()
 	if err != nil {
 		return err
 	}
@@ -294,6 +296,7 @@ func (o *options) addAPI(
 	cfg.Operation.DepositEvents = depositEvents
 	cfg.Validators.Stakes = c.deposits.StakePlanner()
 	cfg.Validators.Izar = c.deposits.Izar()
+	cfg.Validators.PQ.Phase = func() pq.Phase { return c.pqPhase(chain) }
 	cfg.Validators.Unfunded = !c.deposits.Pays()
 	cfg.Validators.DefaultPool = o.deposits.defaultPool()
 	if len(o.deposits.rpc) > 0 {

@@ -85,6 +85,26 @@ func Reason(view *fsm.View, c *access.Caller) wire.Reason {
 	return reason
 }
 
+// OfPQRequests returns why post-quantum requests wait, as the caller may read it, or "".
+func OfPQRequests(view *fsm.View, c *access.Caller) string {
+	s := view.DepositStatus()
+	_, reason, waits := strings.Cut(s.GetDetail(), waiting.PQPrefix)
+	if code := waiting.Code(s.GetCode()); !waits && stopsAllSigning[code] {
+		reason = s.GetDetail()
+	}
+	if reason != "" && c.Limited() {
+		return "the funding account cannot send it at present: the cluster's operator can see why"
+	}
+	return reason
+}
+
+// stopsAllSigning has the reasons that end the controller's pass before it turns to post-quantum
+// requests.
+var stopsAllSigning = map[waiting.Code]bool{
+	waiting.Unconfigured: true, waiting.ChainUnreachable: true, waiting.ChainSyncing: true, waiting.WrongChainID: true,
+	waiting.ClientsDisagree: true, waiting.ForeignGenesis: true, waiting.ContractMissing: true, waiting.Failing: true,
+}
+
 // Summary describes a reason to callers with limits. It is worded like an error message.
 func Summary(code waiting.Code) string {
 	return cmp.Or(summaries[code], "the cluster cannot make deposits at present: its operator can see why")

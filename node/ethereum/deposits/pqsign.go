@@ -259,13 +259,10 @@ func (it *depositIteration) withPQWait(deposits waiting.Reason) waiting.Reason {
 	if it.pqWait == nil {
 		return deposits
 	}
-	text := "post-quantum requests wait: " + it.pqWait.Detail
-	switch deposits.Code {
-	case "":
+	text := waiting.PQPrefix + it.pqWait.Detail
+	if deposits.Code == "" {
 		return waiting.Reason{Code: waiting.PQRequests, Detail: text}
-	case it.pqWait.Code:
-	default:
-		deposits.Detail += "; " + text
 	}
+	deposits.Detail += "; " + text
 	return deposits
 }

@@ -122,6 +122,10 @@ const (
 	Stopped Code = "stopped"
 )
 
+// PQPrefix precedes the part of a reason's detail that is about post-quantum requests. That part
+// can follow the detail of any code.
+const PQPrefix = "post-quantum requests wait: "
+
 // Reason says why deposits wait. When it is returned as an error, it ends an iteration of the
 // deposit controller early.
 type Reason struct {

@@ -12,5 +12,6 @@ func Command(a *kit.App) *cobra.Command {
 	return kit.Group(
 		"pq",
 		"Register post-quantum keys for the Izar fork",
+		registerCommand(a),
 	)
 }

@@ -93,6 +93,10 @@ func describeOperation(op wire.StakeOperation) (verb, object string) {
 		return "withdraw", kit.GweiAsETH(op.AmountGwei) + " ETH from " + op.Pubkey
 	case op.Kind == wire.StakeOperationKindExit:
 		return "exit", op.Pubkey
+	case op.Kind == wire.StakeOperationKindPqRequest && op.Target == "":
+		return "register", "the post-quantum key of " + op.Pubkey
+	case op.Kind == wire.StakeOperationKindPqRequest:
+		return "consolidate", op.Pubkey + " into " + op.Target + " at Izar"
 	case op.Target == op.Pubkey:
 		return "convert", op.Pubkey + " to compounding"
 	}
