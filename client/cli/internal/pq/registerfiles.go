@@ -2,6 +2,7 @@ package pq
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -46,8 +47,14 @@ func (f requestsFile) describe() string {
 // filesFor returns the file of --out, which has all requests. Staker Console takes only those of the
 // connected wallet, so several owners each get a file too.
 func (r *registerRun) filesFor(requests []wire.PQRequestResult) ([]requestsFile, error) {
-	// Keys come before consolidations, as in the deposit CLI's files.
-	slices.SortStableFunc(requests, func(a, b wire.PQRequestResult) int { return len(a.Target) - len(b.Target) })
+	// Keys come before consolidations. The order is the same however the plan was split into calls.
+	inPlan := make(map[string]int, len(r.plan.Entries))
+	for i, e := range r.plan.Entries {
+		inPlan[e.Pubkey.String()] = i
+	}
+	slices.SortFunc(requests, func(a, b wire.PQRequestResult) int {
+		return cmp.Or(len(a.Target)-len(b.Target), inPlan[a.Pubkey]-inPlan[b.Pubkey])
+	})
 	files := []requestsFile{{Name: r.out, requests: requests}}
 	positions := make(map[string]int)
 	extension := filepath.Ext(r.out)
