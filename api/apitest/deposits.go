@@ -95,21 +95,25 @@ func (s *State) ObserveDeposits(kind fsmpb.Observation_Kind, deposits ...*fsmpb.
 
 // AdoptKey simulates finding an existing deposit on the chain for the key with the given index.
 // Such a deposit was made before the cluster got the seed.
-func (s *State) AdoptKey(seed *validator.Seed, index uint64) {
-	public := signingKey(seed, index).PublicKey()
-	s.Must(fsmpb.NewCommand(&fsmpb.AdoptKeys{
-		Search: &fsmpb.SeedSearch{
-			ChainId:     ChainID,
-			GenesisHash: BlockHash(0).Bytes(),
-			Contract:    Account[:],
-			NextIndex:   index + 20,
-			Done:        true,
-		},
-		Found: []*fsmpb.FoundKey{{Pubkey: public[:], Index: index, Stake: &fsmpb.Stake{
+func (s *State) AdoptKey(seed *validator.Seed, index uint64) { s.AdoptKeys(seed, index, index) }
+
+// AdoptKeys is [State.AdoptKey] for the indexes from first to last. It ends the search too.
+func (s *State) AdoptKeys(seed *validator.Seed, first, last uint64) {
+	adopt := &fsmpb.AdoptKeys{Search: &fsmpb.SeedSearch{
+		ChainId:     ChainID,
+		GenesisHash: BlockHash(0).Bytes(),
+		Contract:    Account[:],
+		NextIndex:   last + 20,
+		Done:        true,
+	}}
+	for index := first; index <= last; index++ {
+		public := signingKey(seed, index).PublicKey()
+		adopt.Found = append(adopt.Found, &fsmpb.FoundKey{Pubkey: public[:], Index: index, Stake: &fsmpb.Stake{
 			TxHash:      BlockHash(index).Bytes(),
 			BlockNumber: 9,
 			Credentials: make([]byte, 32),
 			AmountGwei:  validator.ActivationGwei,
-		}}},
-	}))
+		}})
+	}
+	s.Must(fsmpb.NewCommand(adopt))
 }

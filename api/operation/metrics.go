@@ -33,8 +33,8 @@ var (
 	descRestoreMissing = gauge.Desc("restore_missing",
 		"Checks that must finish before a restore can be confirmed, by kind.", "code")
 	descGrave = gauge.Desc("grave_changes_total",
-		"Security-sensitive changes in the whole cluster: changed addresses, moved or exported keys, new admin "+
-			"tokens and restores.", "kind")
+		"Security-sensitive changes in the whole cluster: changed addresses, moved or exported keys, disclosed "+
+			"account seeds, new admin tokens and restores.", "kind")
 	descBuild = gauge.Desc("build_info", "1, with the program version as a label.", "version")
 )
 

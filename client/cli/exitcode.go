@@ -84,6 +84,11 @@ func Main(root *cobra.Command) int {
 	if cmd != nil && cmd.Name() == "signer-proxy" {
 		tuneForProxy()
 	}
+	if cmd != nil && cmd.Name() == "build" && cmd.Parent().Name() == "pq" {
+		if err := lowerPriority(); err != nil {
+			kit.Warn(cmd, "the build keeps its priority, and can slow other programs: "+err.Error())
+		}
+	}
 	// The command continues the caller's trace, which OpenTelemetry passes in the variable
 	// TRACEPARENT.
 	carrier := propagation.MapCarrier{"traceparent": os.Getenv("TRACEPARENT")}

@@ -38,6 +38,7 @@ func TestWholeLifeOnKubernetes(t *testing.T) { //nolint:paralleltest // there is
 		{"install", install},
 		{"validators get deposited keys", firstKeys},
 		{"followers forward with a pod's token", followersForward},
+		{"an Indexed Job builds post-quantum keys", pqKeysBuilt},
 		{"the leader's process is killed", leaderKilled},
 		{"the leader's pod is deleted", leaderDeleted},
 		{"a validator is deleted", validatorDeleted},
