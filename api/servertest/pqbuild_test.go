@@ -236,7 +236,7 @@ func TestBanOnKeystoresKeepsAccountSeedsFromOwners(t *testing.T) {
 	for _, pool := range []string{"a", "b"} {
 		b.admin(http.MethodPut, "/v1/pools/"+pool, external+"}", http.StatusOK)
 	}
-	b.admin(http.MethodPost, "/v1/keys/move", `{"pool":"a","pubkeys":["`+httpserver.Hex(b.own)+`"]}`, http.StatusOK)
+	b.admin(http.MethodPost, "/v1/keys/move", `{"pool":"a","pubkeys":["`+httpserver.Hex(b.own)+`"]}`, http.StatusNoContent)
 	owner := b.ofPool("a")
 	requireProblem(t, b.askSeed("", b.ofPool("b")), http.StatusNotFound, problem.NotFound, "")
 	require.Equal(t, http.StatusOK, b.askSeed("", owner).Code)

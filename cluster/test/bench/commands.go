@@ -54,6 +54,7 @@ func measureCommands(ctx context.Context, b *bench) error {
 			t.timeLookups(ctx)
 			t.measure(ctx, "keys confirm-stopped", listing,
 				"keys", "confirm-stopped", "--without-deposit", "--keys-file", batch.list)
+			t.timePQBuild(ctx, batch)
 			t.timeExitFiles(ctx, batch)
 			t.timeExits(ctx, batch)
 			t.measure(ctx, "keys retire", listing,
