@@ -14,6 +14,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/leanxmss"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/format"
+	"github.com/keysteward/keysteward/node/shell"
 )
 
 // storeAttempts bounds how often the leader may change between the upload of a key and its check.
@@ -226,7 +227,9 @@ func (r *buildRun) build(ctx context.Context, task *buildTask) error {
 	return nil
 }
 
-func (r *buildRun) compute(ctx context.Context, seed *leanxmss.AccountSeed, size leanxmss.Size) (*leanxmss.Built, error) {
+func (r *buildRun) compute(
+	ctx context.Context, seed *leanxmss.AccountSeed, size leanxmss.Size,
+) (*leanxmss.Built, error) {
 	parameter, err := seed.Parameter(size)
 	if err != nil {
 		return nil, err
@@ -277,11 +280,12 @@ func (r *buildRun) conclude(choices []wire.PQKeyChoice) error {
 	}
 	r.progress.clear()
 	r.flags.Done(r.cmd, &r.report, "%s built, %d built or imported before, %s uploaded again",
-		format.Plural(len(r.report.Built), "key"), len(r.report.Skipped), format.Plural(r.report.UploadedCaches, "cache"))
+		format.Plural(len(r.report.Built), "key"), len(r.report.Skipped),
+		format.Plural(r.report.UploadedCaches, "cache"))
 	for _, k := range r.report.Obstacles {
 		fmt.Fprintln(r.cmd.ErrOrStderr(), kit.OneLine("validator "+k.Pubkey+": "+k.Obstacle))
 	}
-	next := "keysteward pq register " + r.planName
+	next := "keysteward pq register " + shell.Path(r.planName)
 	switch {
 	case len(r.report.Obstacles) > 0:
 		return fmt.Errorf("%s of the plan cannot be built: do what the lines above say, and repeat the command",
