@@ -20,6 +20,7 @@ import (
 	"github.com/keysteward/keysteward/api/page"
 	"github.com/keysteward/keysteward/api/signin"
 	"github.com/keysteward/keysteward/api/validators"
+	"github.com/keysteward/keysteward/api/wire"
 )
 
 // Document is the content of openapi.yaml, the OpenAPI description of this API.
@@ -83,6 +84,7 @@ func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
 		return nil, nil, err
 	}
 	cfg.Validators.SigningRefusals = cfg.Overview.Reports.Refusals
+	cfg.Validators.PQForks = func() wire.PQForks { return cfg.Overview.Reports.PQForks(cfg.Overview.Epoch) }
 	validators, err := validators.New(cfg.Validators, cfg.HTTP)
 	if err != nil {
 		return nil, nil, err

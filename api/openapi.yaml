@@ -1405,6 +1405,48 @@ paths:
           headers:
             X-Request-Id: {$ref: "#/components/headers/RequestId"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/pq/validators:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    get:
+      operationId: listPQValidators
+      tags: [keys]
+      summary: List where each validator stands before the Izar fork
+      description: "A limited caller gets only the pools that she has as a whole. Keys without a deposit are left out. Roles: admin, operator, auditor, viewer."
+      parameters:
+        - name: state
+          in: query
+          schema: {$ref: "#/components/schemas/PQState"}
+        - name: missing
+          in: query
+          description: Only validators that are in use, and not ready.
+          schema: {type: boolean}
+        - *pool
+        - {$ref: "#/components/parameters/Cursor"}
+        - {$ref: "#/components/parameters/Limit"}
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          description: One page of validators, by public key.
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PQValidatorPage"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/pq/refresh:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: refreshPQRequests
+      tags: [keys]
+      summary: Read the requests for post-quantum keys from the chain now
+      description: "The leader reads the contract's logs, and from the Heze fork on the finalized beacon state, which is large. Repeating is safe. Roles: admin, operator."
+      responses:
+        "204":
+          description: Done.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/deposits/{pubkey}:
     parameters:
       - {$ref: "#/components/parameters/Pubkey"}
@@ -5045,6 +5087,61 @@ components:
       required: [findings]
       properties:
         findings: {type: array, items: {$ref: "#/components/schemas/KeyFinding"}}
+    PQState:
+      description: How far a validator is on its way through the Izar fork. Only `registered` and `consolidates` come from the finalized beacon state.
+      type: string
+      enum: [registered, consolidates, sent, sending, in-file, built, building, no-key, ignored, cannot-take-part, not-needed]
+    PQValidator:
+      type: object
+      additionalProperties: false
+      description: Where a validator stands before the Izar fork. A key has it once Heze is scheduled or the cluster uses post-quantum keys, for callers with its whole pool.
+      required: [pubkey, pool, state, ready]
+      properties:
+        pubkey: {type: string}
+        validatorIndex: {type: integer, format: int64, x-go-type-skip-optional-pointer: false}
+        pool: {type: string}
+        state: {$ref: "#/components/schemas/PQState"}
+        ready: {type: boolean, description: "Its request is final, and will have the intended effect."}
+        publicKey: {type: string, description: "The post-quantum key of its request, or else the one that is built."}
+        sweepThreshold: {type: integer, format: int64, description: "Of its request, in ETH. Absent for the default."}
+        target: {type: string, description: "The validator into which its request consolidates it."}
+        problem: {$ref: "#/components/schemas/PQProblem"}
+    PQProblem:
+      type: object
+      additionalProperties: false
+      required: [code, text, action]
+      properties:
+        code: {type: string, description: "A stable code, such as key-missing or other-owner. Later versions add codes."}
+        text: {type: string}
+        action: {type: string}
+    PQPoolCounts:
+      type: object
+      additionalProperties: false
+      required: [pool, ready, missing, states]
+      properties:
+        pool: {type: string}
+        ready: {type: integer}
+        missing: {type: integer, description: "Validators that are in use, and not ready."}
+        states: {type: object, additionalProperties: {type: integer, format: int64}, description: "Validators by state."}
+        problems: {type: object, additionalProperties: {type: integer, format: int64}, description: "Validators by the code of their problem."}
+    PQForks:
+      type: object
+      additionalProperties: false
+      description: A time is absent if no beacon node has scheduled its fork.
+      properties:
+        hezeAt: {type: string, format: date-time}
+        closesAt: {type: string, format: date-time, description: "When registration is assumed to close: 1,000 epochs before Izar."}
+        izarAt: {type: string, format: date-time}
+    PQValidatorPage:
+      type: object
+      additionalProperties: false
+      required: [validators]
+      properties:
+        validators: {type: array, items: {$ref: "#/components/schemas/PQValidator"}}
+        pools: {type: array, items: {$ref: "#/components/schemas/PQPoolCounts"}, description: "Only on the first page. The counts ignore `state` and `missing`."}
+        forks: {$ref: "#/components/schemas/PQForks"}
+        stateReadAt: {type: string, format: date-time, description: "When the leader last read the finalized beacon state."}
+        nextCursor: {type: string, description: Absent on the last page.}
     KeyFinding:
       type: object
       additionalProperties: false
@@ -5150,6 +5247,7 @@ components:
         withdrawalCredentials: {type: string, description: "Those recorded for a key of a named pool."}
         currentCredentials: {type: string, description: "The validator's withdrawal credentials, as the beacon chain last showed them, or else as its deposit set them. Absent if they are unknown."}
         exit: {$ref: "#/components/schemas/KeyExit"}
+        postQuantum: {$ref: "#/components/schemas/PQValidator"}
         pubkey: {type: string}
         state: {$ref: "#/components/schemas/KeyState"}
         index: {type: integer, format: int64, description: Derivation index of the seed; 0 for an imported key.}
@@ -7222,6 +7320,7 @@ components:
         grid: {$ref: "#/components/schemas/EpochGrid"}
         validators: {$ref: "#/components/schemas/ValidatorCounts"}
         keys: {$ref: "#/components/schemas/KeyFigures"}
+        postQuantum: {type: array, items: {$ref: "#/components/schemas/PQPoolCounts"}, description: "The caller's pools before the Izar fork. Absent until Heze is scheduled or the cluster uses post-quantum keys."}
         deposits: {$ref: "#/components/schemas/DepositFigures"}
         money: {$ref: "#/components/schemas/Money"}
         duties: {$ref: "#/components/schemas/Duties"}

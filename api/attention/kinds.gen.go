@@ -368,6 +368,47 @@ var (
 		alert: "KeystewardPoolStopped", runbook: "duties-are-missed",
 		when: "no key of a pool attested in the last checked epoch, or in the last four epochs if the pool has fewer than four keys",
 	})
+	PqConsolidationFails = declare(Kind{
+		code: "pq-consolidation-fails", severity: "critical", area: "keys",
+		alert: "KeystewardIzarStakeAtRisk", runbook: "validators-are-not-ready-for-izar",
+		when: "the target of a consolidation at Izar is exiting or retired, has no registered key, or has too low a sweep threshold",
+	})
+	PqDeadline = declare(Kind{
+		code: "pq-deadline", severity: "critical", area: "keys",
+		alert: "KeystewardIzarStakeAtRisk", runbook: "validators-are-not-ready-for-izar",
+		when: "validators of a pool have no final request, from a week before registration closes",
+	})
+	PqIgnored = declare(Kind{
+		code: "pq-ignored", severity: "critical", area: "keys",
+		alert: "KeystewardIzarStakeAtRisk", runbook: "validators-are-not-ready-for-izar",
+		when: "the chain has ignored a validator's request for Izar, and has no earlier one",
+	})
+	PqKeyMissing = declare(Kind{
+		code: "pq-key-missing", severity: "warning", area: "keys",
+		alert: "KeystewardIzarUnprepared", runbook: "validators-are-not-ready-for-izar",
+		when: "a validator's request has a post-quantum key that the cluster lacks",
+	})
+	PqOtherOwner = declare(Kind{
+		code: "pq-other-owner", severity: "critical", area: "keys",
+		alert: "KeystewardIzarStakeAtRisk", runbook: "validators-are-not-ready-for-izar",
+		when: "a validator is to be consolidated at Izar into one with another withdrawal address or pool",
+		notes: []string{
+			"It is listed before the request is final, and also while the target's owner is unknown.",
+		},
+	})
+	PqUnregistered = declare(Kind{
+		code: "pq-unregistered", severity: "warning", area: "keys",
+		alert: "KeystewardIzarUnprepared", runbook: "validators-are-not-ready-for-izar",
+		when: "Izar is scheduled, and validators of a pool have no [final request](../reference/post-quantum.md#states)",
+		notes: []string{
+			"While only Heze is scheduled, `keysteward status` has a note instead.",
+		},
+	})
+	PqVrfRoot = declare(Kind{
+		code: "pq-vrf-root", severity: "critical", area: "keys",
+		alert: "KeystewardIzarStakeAtRisk", runbook: "validators-are-not-ready-for-izar",
+		when: "a validator's request has the cluster's post-quantum key with another VRF root",
+	})
 	ProposalsFailing = declare(Kind{
 		code: "proposals-failing", severity: "critical", area: "keys",
 		alert: "KeystewardProposalsFailing", runbook: "blocks-are-lost",

@@ -3,9 +3,11 @@ package overview
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/keysteward/keysteward/api/internal/pqview"
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/checks"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/ethereum/pq"
 	"github.com/keysteward/keysteward/node/gauge"
 )
 
@@ -17,6 +19,8 @@ var (
 	descMemberInfo  = gauge.Desc("member_info", "1, with the name of this node as a label.", "member")
 	descTokenExpiry = gauge.Desc("token_expiry_timestamp_seconds",
 		"Expiry time of each access token that has an attention item.", "id", "name", "role")
+	descPQValidators = gauge.Desc("pq_validators",
+		"Validators by pool and by their state before the Izar fork.", "pool", "state")
 )
 
 type collector struct{ service *Service }
@@ -28,6 +32,7 @@ func (collector) Describe(ch chan<- *prometheus.Desc) {
 	ch <- descMemberUp
 	ch <- descMemberInfo
 	ch <- descTokenExpiry
+	ch <- descPQValidators
 }
 
 // Collect implements prometheus.Collector.
@@ -42,9 +47,18 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 			s.Member, s.Pool, s.Namespace, s.Pod)
 	}
 	collectMembers(last.facts, gauge.To(ch))
+	collectPQValidators(last.facts, gauge.To(ch))
 	for _, t := range last.facts.ExpiringTokens {
 		gauge.To(ch)(descTokenExpiry, float64(t.Expires.Unix()), t.Caller.Credential, t.Caller.Name,
 			string(t.Caller.Role))
+	}
+}
+
+func collectPQValidators(f *facts.Facts, send gauge.Tell) {
+	for _, pool := range pqview.Pools(f.View, f.PQ, func(string) bool { return true }) {
+		for _, state := range pq.States {
+			send(descPQValidators, float64(pool.States[string(state)]), pool.Pool, string(state))
+		}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/pqview"
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/checks"
 	"github.com/keysteward/keysteward/api/overview/internal/figures"
@@ -175,6 +176,7 @@ func (s *Service) Overview(c access.Caller) wire.Overview {
 	o.FailingPods = health.UnlistedFailingPods(objects)
 	o.Grid, o.Validators = e.Grid(objects, nil, overviewRows)
 	o.Validators.Concern = cmp.Or(e.ValidatorConcern(objects), o.Validators.Concern)
+	o.PostQuantum = pqview.Pools(f.View, f.PQ, c.HasPool)
 	o.Notes = figures.Notes(f, last.items, &c, &o.Keys)
 	if !c.Limited() {
 		o.Money = figures.Money(f.View.DepositStatus().GetFunds(), s.cfg.KeyCost, s.cfg.MaxFeeWei)

@@ -9,6 +9,7 @@ import (
 	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/ethereum/pq"
 	"github.com/keysteward/keysteward/node/format"
 )
 
@@ -31,6 +32,9 @@ type poolSection struct {
 	Grid   *grid
 	Total  int64
 	States []keyCount
+	// Izar is zero until Heze is scheduled. IzarStates has its counts in order, without links.
+	Izar       wire.PQPoolCounts
+	IzarStates []keyCount
 	// PodCount counts all pods of the pool, both those with their own allocation and those that
 	// share keys. MorePods is the number of sharing pods that do not fit in the list.
 	PodCount, MorePods int
@@ -112,6 +116,7 @@ func (v *viewRequest) poolSection(p wire.Pool, holders int, health healthIndex) 
 	if i := slices.IndexFunc(v.ChainDuties.PoolDays, func(d wire.PoolDay) bool { return d.Pool == p.Name }); i >= 0 {
 		s.Day = v.ChainDuties.PoolDays[i]
 	}
+	s.Izar, s.IzarStates = izarCountsOf(v.PostQuantum, p.Name)
 	for _, next := range v.ChainDuties.Upcoming {
 		if next.Pool == p.Name && len(s.Upcoming) < poolRows {
 			s.Upcoming = append(s.Upcoming, next)
@@ -120,4 +125,17 @@ func (v *viewRequest) poolSection(p wire.Pool, holders int, health healthIndex) 
 	pause := cmp.Or(v.state.Pause(fsm.PoolTarget(p.Name)), v.state.Pause(fsm.AllTarget()))
 	s.MayPause = pause == nil && v.May("pause")
 	return s
+}
+
+func izarCountsOf(all []wire.PQPoolCounts, pool string) (counts wire.PQPoolCounts, states []keyCount) {
+	i := slices.IndexFunc(all, func(p wire.PQPoolCounts) bool { return p.Pool == pool })
+	if i < 0 {
+		return counts, nil
+	}
+	for _, state := range pq.States {
+		if n := all[i].States[string(state)]; n > 0 {
+			states = append(states, keyCount{State: string(state), Count: n})
+		}
+	}
+	return all[i], states
 }

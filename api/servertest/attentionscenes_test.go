@@ -82,6 +82,8 @@ var attentionScenes = map[string]func(*testing.T){
 	"pause":                    TestPauseIsRecordedShownAndLimited,
 	"pause-by-owner":           TestPodPauseSparesTheNextOwner,
 	"pause-keys":               TestAttentionToPausesOfOneKeyAndOfAll,
+	"pq-deadline":              TestPQRegistrationGrowsUrgentWithTheSchedule,
+	"pq-problems":              TestPQProblemsAreOneItemForEachPoolAndLeaveItsHealth,
 	"restore-disputes":         TestAttentionToDisputedPools,
 	"restore-kek":              TestAttentionToRestoredKeyEncryptionKeys,
 	"restore-redirects":        TestRestoreNamesItsDisputes,

@@ -95,6 +95,8 @@ var routeRights = map[string]rights{
 	"POST /v1/keys/preview-compounding":             {"admin operator", nothing, nothing},
 	"POST /v1/stake-preview":                        {"admin operator", nothing, nothing},
 	"GET /v1/deposits/{pubkey}":                     {"admin operator viewer", shown, nothing},
+	"GET /v1/pq/validators":                         {"admin operator viewer", shown, nothing},
+	"POST /v1/pq/refresh":                           {"admin operator", nothing, nothing},
 	"POST /v1/deposits/resume":                      {"admin operator", nothing, nothing},
 	"GET /v1/pools":                                 {"admin operator viewer", shown, nothing},
 	"GET /v1/pools/{pool}":                          {"admin operator viewer", nothing, nothing},

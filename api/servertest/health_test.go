@@ -3,6 +3,7 @@ package servertest
 import (
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -39,7 +40,7 @@ func (h *harness) requireHealth(query string, state wire.HealthState, codes ...s
 }
 
 // requireHealthFollowsItems checks that an item about a pool or pod is among that object's items,
-// and that the object is then not working.
+// and that the object is then not working, unless the item is about Izar.
 func (h *harness) requireHealthFollowsItems() {
 	h.Helper()
 	items := read[wire.Attention](h.T, h.get("/v1/attention")).Items
@@ -53,7 +54,9 @@ func (h *harness) requireHealthFollowsItems() {
 				require.Contains(h, o.Health.Items, it)
 			}
 		}
-		require.False(h, o.Health.State == wire.HealthStateWorking && len(o.Health.Items) > 0, "%+v", o)
+		isPresentFault := func(it wire.AttentionItem) bool { return !strings.HasPrefix(it.Code, "pq-") }
+		isWorking := o.Health.State == wire.HealthStateWorking
+		require.False(h, isWorking && slices.ContainsFunc(o.Health.Items, isPresentFault), "%+v", o)
 	}
 }
 

@@ -84,6 +84,11 @@ func recordedFacts(c *httpserver.Call, view *fsm.View, pubkeys [][]byte) []condi
 // movingFacts returns the facts of the keys that would change their pool. It assumes that the keys
 // are moved in batches of maxMove.
 func movingFacts(view *fsm.View, facts []conditions.Facts, pool string) (moving []conditions.Facts, _ error) {
+	all := make(map[string]bool, len(facts))
+	for i, f := range facts {
+		all[string(f.Key.GetPubkey())] = true
+		facts[i].Moving = all
+	}
 	for batch := range slices.Chunk(facts, maxMove) {
 		move := &fsmpb.MoveKeys{Pool: httpserver.PoolName(pool)}
 		for _, f := range batch {

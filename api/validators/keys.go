@@ -86,6 +86,7 @@ func (s *Service) getKey(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	s.showSigning(&w, c.View, k)
 	w.AssumedSource = s.assumedSourceOf(c.View, k)
+	w.PostQuantum = s.pqStatusOfKey(c, k)
 	return httpserver.OK(w), nil
 }
 

@@ -122,6 +122,9 @@ func (s *Service) Routes() []httpserver.Route {
 		op(post, "/v1/signing/pause", pausers.WithSessions(), onLeader, httpserver.WithBody(pauseSigning)).
 			OnAnyNetwork(),
 		op(post, "/v1/signing/resume", pausers.WithSessions(), onLeader, httpserver.WithBody(s.resumeSigning)),
+		op(get, "/v1/pq/validators", ownReaders.WithSessions(), reads, requireKnownPool(s.listPQValidators),
+			"pool", "state", "missing", "cursor", "limit"),
+		op(post, "/v1/pq/refresh", changers.NoSessions(), onLeader, s.refreshPQRequests),
 		op(get, "/v1/deposits/{pubkey}", ownReaders.WithSessions(), reads, getDeposit),
 		op(post, "/v1/deposits/resume", changers.WithSessions(), onLeader, httpserver.WithBody(resumeDeposits)),
 		op(get, "/v1/stake-changes", ownReaders.WithSessions(), reads, listStakeChanges, "cursor", "limit"),

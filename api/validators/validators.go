@@ -21,6 +21,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/izar"
 	"github.com/keysteward/keysteward/node/ethereum/leanxmss"
+	"github.com/keysteward/keysteward/node/ethereum/pq"
 	"github.com/keysteward/keysteward/node/ethereum/stake"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/ratelimit"
@@ -141,6 +142,8 @@ type Config struct {
 	PrevailingJustified func(ctx context.Context, slotsPerEpoch, own uint64) uint64
 	// SigningRefusals returns the recent refusals of all members' signers. It may be nil.
 	SigningRefusals func() []wire.SigningRefusals
+	// PQForks returns the dates of Heze and Izar, as far as any member knows them. It may be nil.
+	PQForks func() wire.PQForks
 	// AgreedChain returns the head and the justified epoch, if the beacon nodes agree. It is nil
 	// without a beacon node.
 	AgreedChain func(context.Context) (beacon.Justified, error)
@@ -193,6 +196,7 @@ type Service struct {
 	seedRecipient wire.Recipient
 	poolCounts    poolCounts
 	credentials   credentials.Counter
+	pqCounts      pq.Counter
 	offered       offeredKeys
 	exitGroups    exitGroups
 	// treeTurn is held while the trees of a post-quantum key are checked.

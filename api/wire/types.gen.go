@@ -629,6 +629,51 @@ func (e PQOutcome) Valid() bool {
 	}
 }
 
+// Defines values for PQState.
+const (
+	PQStateBuilding       PQState = "building"
+	PQStateBuilt          PQState = "built"
+	PQStateCannotTakePart PQState = "cannot-take-part"
+	PQStateConsolidates   PQState = "consolidates"
+	PQStateIgnored        PQState = "ignored"
+	PQStateInFile         PQState = "in-file"
+	PQStateNoKey          PQState = "no-key"
+	PQStateNotNeeded      PQState = "not-needed"
+	PQStateRegistered     PQState = "registered"
+	PQStateSending        PQState = "sending"
+	PQStateSent           PQState = "sent"
+)
+
+// Valid indicates whether the value is a known member of the PQState enum.
+func (e PQState) Valid() bool {
+	switch e {
+	case PQStateBuilding:
+		return true
+	case PQStateBuilt:
+		return true
+	case PQStateCannotTakePart:
+		return true
+	case PQStateConsolidates:
+		return true
+	case PQStateIgnored:
+		return true
+	case PQStateInFile:
+		return true
+	case PQStateNoKey:
+		return true
+	case PQStateNotNeeded:
+		return true
+	case PQStateRegistered:
+		return true
+	case PQStateSending:
+		return true
+	case PQStateSent:
+		return true
+	default:
+		return false
+	}
+}
+
 // Defines values for PQTree.
 const (
 	PQTreeVrf  PQTree = "vrf"
@@ -1190,6 +1235,24 @@ func (e GetPQCacheParamsConsistency) Valid() bool {
 	case GetPQCacheParamsConsistencyLinearizable:
 		return true
 	case GetPQCacheParamsConsistencyStale:
+		return true
+	default:
+		return false
+	}
+}
+
+// Defines values for ListPQValidatorsParamsConsistency.
+const (
+	ListPQValidatorsParamsConsistencyLinearizable ListPQValidatorsParamsConsistency = "linearizable"
+	ListPQValidatorsParamsConsistencyStale        ListPQValidatorsParamsConsistency = "stale"
+)
+
+// Valid indicates whether the value is a known member of the ListPQValidatorsParamsConsistency enum.
+func (e ListPQValidatorsParamsConsistency) Valid() bool {
+	switch e {
+	case ListPQValidatorsParamsConsistencyLinearizable:
+		return true
+	case ListPQValidatorsParamsConsistencyStale:
 		return true
 	default:
 		return false
@@ -3448,8 +3511,11 @@ type Key struct {
 	Pods *[]Pod `json:"pods,omitempty"`
 
 	// Pool Absent for the pool `default`. `(none)` for an adopted key that waits for an admin to name its pool.
-	Pool   string `json:"pool,omitempty,omitzero"`
-	Pubkey string `json:"pubkey"`
+	Pool string `json:"pool,omitempty,omitzero"`
+
+	// PostQuantum Where a validator stands before the Izar fork. A key has it once Heze is scheduled or the cluster uses post-quantum keys, for callers with its whole pool.
+	PostQuantum PQValidator `json:"postQuantum,omitempty,omitzero"`
+	Pubkey      string      `json:"pubkey"`
 
 	// QuarantineEndsAt Estimate of when that quarantine ends. Absent if time alone does not end it, or if the end is overdue.
 	QuarantineEndsAt time.Time `json:"quarantineEndsAt,omitempty,omitzero"`
@@ -4186,6 +4252,9 @@ type Overview struct {
 	// Outage A headline that says why the cluster cannot work, and what has stopped. Absent while it works.
 	Outage string `json:"outage,omitempty,omitzero"`
 
+	// PostQuantum The caller's pools before the Izar fork. Absent until Heze is scheduled or the cluster uses post-quantum keys.
+	PostQuantum []PQPoolCounts `json:"postQuantum,omitempty,omitzero"`
+
 	// Seeded Whether the cluster has a seed.
 	Seeded bool `json:"seeded"`
 
@@ -4277,6 +4346,14 @@ type PQCacheSelection struct {
 	Pubkeys []string `json:"pubkeys,omitempty,omitzero"`
 }
 
+// PQForks A time is absent if no beacon node has scheduled its fork.
+type PQForks struct {
+	// ClosesAt When registration is assumed to close: 1,000 epochs before Izar.
+	ClosesAt time.Time `json:"closesAt,omitempty,omitzero"`
+	HezeAt   time.Time `json:"hezeAt,omitempty,omitzero"`
+	IzarAt   time.Time `json:"izarAt,omitempty,omitzero"`
+}
+
 // PQKeyChoice The post-quantum key that a validator has or gets, or the obstacle.
 type PQKeyChoice struct {
 	Generation int64 `json:"generation,omitempty,omitzero"`
@@ -4326,6 +4403,29 @@ type PQPlanEntry struct {
 
 	// Target The BLS public key of the validator that gets the stake.
 	Target string `json:"target,omitempty,omitzero"`
+}
+
+// PQPoolCounts defines model for PQPoolCounts.
+type PQPoolCounts struct {
+	// Missing Validators that are in use, and not ready.
+	Missing int    `json:"missing"`
+	Pool    string `json:"pool"`
+
+	// Problems Validators by the code of their problem.
+	Problems map[string]int64 `json:"problems,omitempty,omitzero"`
+	Ready    int              `json:"ready"`
+
+	// States Validators by state.
+	States map[string]int64 `json:"states"`
+}
+
+// PQProblem defines model for PQProblem.
+type PQProblem struct {
+	Action string `json:"action"`
+
+	// Code A stable code, such as key-missing or other-owner. Later versions add codes.
+	Code string `json:"code"`
+	Text string `json:"text"`
 }
 
 // PQRegistration defines model for PQRegistration.
@@ -4397,6 +4497,9 @@ type PQSeeds struct {
 	Secrets Sealed `json:"secrets,omitempty,omitzero"`
 }
 
+// PQState How far a validator is on its way through the Izar fork. Only `registered` and `consolidates` come from the finalized beacon state.
+type PQState string
+
 // PQTree defines model for PQTree.
 type PQTree string
 
@@ -4410,6 +4513,45 @@ type PQTrees struct {
 
 	// VrfRoot 40 bytes in hexadecimal.
 	VrfRoot string `json:"vrfRoot"`
+}
+
+// PQValidator Where a validator stands before the Izar fork. A key has it once Heze is scheduled or the cluster uses post-quantum keys, for callers with its whole pool.
+type PQValidator struct {
+	Pool    string    `json:"pool"`
+	Problem PQProblem `json:"problem,omitempty,omitzero"`
+	Pubkey  string    `json:"pubkey"`
+
+	// PublicKey The post-quantum key of its request, or else the one that is built.
+	PublicKey string `json:"publicKey,omitempty,omitzero"`
+
+	// Ready Its request is final, and will have the intended effect.
+	Ready bool `json:"ready"`
+
+	// State How far a validator is on its way through the Izar fork. Only `registered` and `consolidates` come from the finalized beacon state.
+	State PQState `json:"state"`
+
+	// SweepThreshold Of its request, in ETH. Absent for the default.
+	SweepThreshold int64 `json:"sweepThreshold,omitempty,omitzero"`
+
+	// Target The validator into which its request consolidates it.
+	Target         string `json:"target,omitempty,omitzero"`
+	ValidatorIndex *int64 `json:"validatorIndex,omitempty"`
+}
+
+// PQValidatorPage defines model for PQValidatorPage.
+type PQValidatorPage struct {
+	// Forks A time is absent if no beacon node has scheduled its fork.
+	Forks PQForks `json:"forks,omitempty,omitzero"`
+
+	// NextCursor Absent on the last page.
+	NextCursor string `json:"nextCursor,omitempty,omitzero"`
+
+	// Pools Only on the first page. The counts ignore `state` and `missing`.
+	Pools []PQPoolCounts `json:"pools,omitempty,omitzero"`
+
+	// StateReadAt When the leader last read the finalized beacon state.
+	StateReadAt time.Time     `json:"stateReadAt,omitempty,omitzero"`
+	Validators  []PQValidator `json:"validators"`
 }
 
 // Pace The leader's limits on new deposits.
@@ -6419,6 +6561,25 @@ type DiscloseAccountSeedsParams struct {
 	// DryRun Say which keys these are, and neither change nor disclose anything.
 	DryRun bool `form:"dryRun,omitempty" json:"dryRun,omitempty,omitzero"`
 }
+
+// ListPQValidatorsParams defines parameters for ListPQValidators.
+type ListPQValidatorsParams struct {
+	State PQState `form:"state,omitempty" json:"state,omitempty,omitzero"`
+
+	// Missing Only validators that are in use, and not ready.
+	Missing bool `form:"missing,omitempty" json:"missing,omitempty,omitzero"`
+
+	// Pool Only those of this pool.
+	Pool string `form:"pool,omitempty" json:"pool,omitempty,omitzero"`
+
+	// Cursor `nextCursor` of the previous page.
+	Cursor      Cursor                            `form:"cursor,omitempty" json:"cursor,omitempty,omitzero"`
+	Limit       Limit                             `form:"limit,omitempty" json:"limit,omitempty,omitzero"`
+	Consistency ListPQValidatorsParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+}
+
+// ListPQValidatorsParamsConsistency defines parameters for ListPQValidators.
+type ListPQValidatorsParamsConsistency string
 
 // GetRestoreParams defines parameters for GetRestore.
 type GetRestoreParams struct {

@@ -68,9 +68,10 @@ func latestDate(o watcher.Outlook, name string, published watcher.Fork) watcher.
 const (
 	Gloas = "Gloas"
 	Heze  = "Heze"
+	Izar  = "Izar"
 )
 
-// ForkOfNode returns the date that a beacon node has for [Gloas] or [Heze], or the zero value.
+// ForkOfNode returns the date that a beacon node has for one of these forks, or the zero value.
 func ForkOfNode(n watcher.NodeSchedule, name string) watcher.Fork {
 	// A leader before 0.13.0 lists Heze as an unknown fork.
 	for _, fork := range slices.Concat([]watcher.Fork{n.Gloas, n.Heze}, n.Unknown) {

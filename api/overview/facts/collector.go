@@ -8,10 +8,12 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/internal/assumed"
+	"github.com/keysteward/keysteward/api/internal/pqview"
 	"github.com/keysteward/keysteward/api/internal/signinhealth"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/epochs"
+	"github.com/keysteward/keysteward/node/ethereum/pq"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/sleep"
 )
@@ -83,6 +85,7 @@ type Collector struct {
 	history    auditHistory
 	silent     silentKeyScan
 	recipients watcher.RecipientChanges
+	pqCounts   pq.Counter
 }
 
 // Hints say what the checks made of earlier facts. They decide how soon a scan is repeated,
@@ -118,6 +121,9 @@ func (c *Collector) Collect(now time.Time, hints Hints) *Facts {
 	c.addMembers(f)
 	c.addChain(f, hints.IsRecovering)
 	c.addCredentials(f)
+	if pqview.Applies(view, f.PQForks()) {
+		f.PQ = c.pqCounts.Recent(view)
+	}
 	if f.isOutdated(view, now, hints.ScanItems) {
 		f.Scan = ScanState(view, s.Shares, f.Outlook.Finality, now)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
+	"github.com/keysteward/keysteward/node/ethereum/pq"
 )
 
 // Settings has what the checks need of the server's configuration. Zero means unknown or off.
@@ -66,6 +67,10 @@ type Facts struct {
 	// Silent has the keys that have not signed an attestation recently. It is a fallback, and is
 	// set only if Chain is missing or outdated.
 	Silent SilentKeys
+
+	// PQ is nil unless Heze is scheduled, or the cluster uses post-quantum keys. In a large cluster
+	// it can be older than the other facts.
+	PQ *pq.Summary
 
 	// RecipientChanged says when each pool last changed its fee recipient.
 	RecipientChanged map[string]time.Time

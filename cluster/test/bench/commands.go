@@ -151,6 +151,8 @@ func (t *keyTimer) timeListing(ctx context.Context) floor {
 	asYAML := t.measure(ctx, "keys list -o yaml", listing, "keys", "list", "-o", "yaml")
 	t.add("keys list -o yaml: memory", "MiB", asYAML.peakMiB)
 	t.add("keys list -o json: memory", "MiB", asJSON.peakMiB)
+	t.measure(ctx, "pq list", listing, "pq", "list")
+	t.measure(ctx, "pq list -o json", listing, "pq", "list", "-o", "json")
 	return listing
 }
 

@@ -36,7 +36,9 @@ func measureManyKeys(ctx context.Context, b *bench) error {
 			b.figures = append(b.figures, few[i], many[i], ratio)
 		}
 	}
-	return nil
+	states, err := timePQStates(keyCounts[1])
+	b.figures = append(b.figures, states)
+	return err
 }
 
 func playSteps(ctx context.Context, keys int, life func(keyCommands) []keyStep) (figures []figure, err error) {

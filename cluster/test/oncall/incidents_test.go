@@ -104,7 +104,7 @@ func (s scene) run(t *testing.T, i incident) {
 // graphsWithoutCause may be empty, because what they show does not happen in every incident.
 var graphsWithoutCause = []string{
 	missesByPod, "Why deposits wait", "Pods of shared pools", "Unserved keys", "Keys by pool", "Quarantined keys",
-	"Rejected requests", "Clouds", "Cloud certificates", "Node certificates expire in",
+	"Rejected requests", "Clouds", "Cloud certificates", "Node certificates expire in", "Validators before Izar",
 }
 
 func (s scene) rollingRestart(t *testing.T) {

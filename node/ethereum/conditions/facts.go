@@ -57,6 +57,8 @@ type Facts struct {
 	// holder would move with it.
 	Destination string
 	PodFollows  bool
+	// Moving has the raw public keys of all keys that would move together.
+	Moving map[string]bool
 }
 
 // Recorded returns the facts that the cluster's state has about a key.
@@ -85,6 +87,7 @@ func (f Facts) list(report reportFunc) {
 	f.listState(report)
 	f.listSecret(report)
 	f.listPauses(report)
+	f.listIzar(report)
 	if f.Destination != "" {
 		f.listMove(report)
 	}

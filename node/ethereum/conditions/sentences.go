@@ -17,6 +17,8 @@ const (
 	noMoreStake = "no more stake can be added to it, so choose a key that is in use"
 	keepsStake  = "retiring the key does not exit the validator, " +
 		"and an active validator loses stake while it is not signing"
+	overThreshold = "what exceeds the target's sweep threshold is paid out at Izar, " +
+		"so check keysteward pq list once the stake has arrived"
 	pauseOfCopy = "a pause cannot stop exported keys, " +
 		"so do not start a validator client until the cause of the pause is resolved"
 )
@@ -85,6 +87,26 @@ var sentences = [conditionCount]sentence{
 		code: "withdrawals-not-checked", text: "the beacon chain's queue of partial withdrawals was not checked ({})",
 		advice:    "the chain accepts no exit or consolidation while a partial withdrawal is pending",
 		adviceFor: map[Operation]string{Withdrawal: "a pending withdrawal leaves less to withdraw"},
+	},
+	izarTarget: {
+		code: "izar-target", text: "other validators are to be consolidated into this one at the Izar fork",
+		advice: "if it exits, Izar exits them too, so first replace their requests before registration closes",
+		adviceFor: map[Operation]string{
+			TopUp: overThreshold, Target: overThreshold,
+			Export: "whoever gets the key will run their stake too, so first replace their requests, " +
+				"unless they leave with it",
+			Retire: "the cluster would not sign for their stake either, so first replace their requests",
+		},
+	},
+	izarSource: {
+		code: "izar-source", text: "the validator is to be consolidated into another one at the Izar fork",
+		advice:    "its stake then goes to that target, wherever its own key is, unless its request is replaced",
+		adviceFor: map[Operation]string{TopUp: overThreshold, Target: overThreshold},
+	},
+	izarSplit: {
+		code: "izar-split", text: "the move separates the source and the target of a consolidation at the Izar fork",
+		advice: "that hands stake to another pool, so move the target with all its sources, " +
+			"or first replace their requests",
 	},
 	offered: {
 		code: "offered", text: "the key is offered",

@@ -68,6 +68,9 @@ const (
 	incoming
 	incomingUnknown
 	withdrawalsUnknown
+	izarTarget
+	izarSource
+	izarSplit
 	offered
 	depositing
 	imported
@@ -121,6 +124,9 @@ var table = [conditionCount][operationCount]Decision{
 	incoming:             {warn, warn, pass, pass, pass, warn, pass, pass, pass, pass, pass, pass},
 	incomingUnknown:      {warn, warn, warn, pass, pass, warn, warn, pass, pass, pass, pass, pass},
 	withdrawalsUnknown:   {warn, warn, pass, warn, pass, warn, pass, pass, pass, pass, pass, pass},
+	izarTarget:           {warn, warn, warn, pass, pass, warn, warn, warn, pass, pass, warn, pass},
+	izarSource:           {pass, pass, warn, pass, pass, pass, warn, warn, pass, pass, warn, pass},
+	izarSplit:            {pass, pass, pass, pass, pass, pass, pass, pass, pass, warn, pass, pass},
 	offered:              {pass, pass, pass, pass, pass, pass, pass, deny, pass, pass, warn, pass},
 	depositing:           {pass, pass, pass, pass, pass, pass, pass, deny, pass, deny, flag, pass},
 	imported:             {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, flag, pass},

@@ -32,31 +32,52 @@ func Sources(view *fsm.View, target []byte) iter.Seq[*fsmpb.Key] {
 	}
 }
 
+// knownTarget is what a judge has looked up about the target of consolidations.
+type knownTarget struct {
+	// own is nil for a validator outside the cluster, and facts is nil if nothing is known of it.
+	own   *fsmpb.Key
+	facts *fsmpb.PQTarget
+	// sent is its request on the chain or on the way there. expected can also be in a file.
+	sent, expected *fsmpb.PQRequest
+}
+
+func (j *Judge) targetOf(pubkey []byte) knownTarget {
+	t, isKnown := j.targets[string(pubkey)]
+	if !isKnown {
+		row := j.view.PQValidator(pubkey)
+		t.own = j.view.Key(pubkey)
+		t.facts = j.describeTarget(t.own, row.GetAsTarget())
+		t.sent = cmp.Or(fsm.PQRequestOnChain(row), requestInFlight(j.view, row))
+		t.expected = DecidingRequest(j.view, row)
+		j.targets[string(pubkey)] = t
+	}
+	return t
+}
+
 // problemOfConsolidation follows is_valid_consolidation and apply_consolidation of the consensus
 // specifications. isOnChain is set if the source's request has been sent.
 func (j *Judge) problemOfConsolidation(source *fsmpb.Key, pubkey []byte, isOnChain bool) (*Problem, string) {
-	row := j.view.PQValidator(pubkey)
-	own := j.view.Key(pubkey)
-	target := j.describeTarget(own, row.GetAsTarget())
-	request := DecidingRequest(j.view, row)
+	t := j.targetOf(pubkey)
+	request := t.expected
 	if isOnChain {
-		// A file of the target may never be sent.
-		request = cmp.Or(fsm.PQRequestOnChain(row), j.view.PQRequestInFlight(row))
+		request = t.sent // A file of the target may never be sent.
 	}
 	switch {
-	case target == nil:
+	case t.facts == nil:
 		return OtherOwner, fmt.Sprintf("the owner of %#x could not be checked yet", pubkey)
-	case target.GetEnded():
-		return TargetEnded, fmt.Sprintf("%#x", pubkey)
-	case !bytes.Equal(target.GetOwner(), j.view.OwnerOf(source)), isInOtherPool(own, source):
-		return OtherOwner, fmt.Sprintf("%#x", pubkey)
+	case t.facts.GetEnded():
+		return TargetEnded, fmt.Sprintf("target %#x", pubkey)
+	case !bytes.Equal(t.facts.GetOwner(), j.view.OwnerOf(source)), isInOtherPool(t.own, source):
+		return OtherOwner, fmt.Sprintf("target %#x", pubkey)
+	case t.own.GetRetiredReason() == fsm.RetiredOperator:
+		return TargetRetired, fmt.Sprintf("target %#x", pubkey)
 	case len(request.GetPublicKey()) > 0:
-		return j.problemOfThreshold(pubkey, target, request)
-	case own == nil && request == nil && j.view.PQChain().GetStateSlot() == 0:
+		return j.problemOfThreshold(pubkey, t.facts, request)
+	case t.own == nil && request == nil && j.view.PQChain().GetStateSlot() == 0:
 		// The requests of a validator outside the cluster are unknown until a state has been read.
 		return nil, ""
 	}
-	return TargetUnregistered, fmt.Sprintf("%#x", pubkey)
+	return TargetUnregistered, fmt.Sprintf("target %#x", pubkey)
 }
 
 // isInOtherPool tells owners apart who share a withdrawal address, as the operators of a staking

@@ -46,13 +46,18 @@ var (
 	OtherOwner = &Problem{
 		Code: "other-owner",
 		Text: "the stake would go to a validator with another withdrawal address or pool",
-		Action: "if keys were moved, move source and target into one pool; otherwise ask the owner, " +
+		Action: "if keys were moved by mistake, move them back; otherwise ask the owner, " +
 			"whose withdrawal key may be stolen, and " + replaceAdvice,
 	}
 	TargetEnded = &Problem{
 		Code:   "target-ended",
 		Text:   "the target is exiting, slashed or unknown, so the stake would be paid out",
 		Action: replaceAdvice,
+	}
+	TargetRetired = &Problem{
+		Code:   "target-retired",
+		Text:   "the target's key is retired, so the cluster would not sign for the stake",
+		Action: "bring the target back with keysteward keys unretire if it runs nowhere else, or " + replaceAdvice,
 	}
 	TargetUnregistered = &Problem{
 		Code:   "target-unregistered",

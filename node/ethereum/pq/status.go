@@ -85,10 +85,13 @@ type Judge struct {
 	view *fsm.View
 	// incoming has the stake of each target's sources in gwei, once it has been summed up.
 	incoming map[string]uint64
+	targets  map[string]knownTarget
 }
 
 // NewJudge returns a judge of the view.
-func NewJudge(view *fsm.View) *Judge { return &Judge{view: view, incoming: make(map[string]uint64)} }
+func NewJudge(view *fsm.View) *Judge {
+	return &Judge{view: view, incoming: make(map[string]uint64), targets: make(map[string]knownTarget)}
+}
 
 // StatusOf returns where a validator stands.
 func (j *Judge) StatusOf(k *fsmpb.Key) Status {
@@ -124,7 +127,15 @@ func DecidingRequest(view *fsm.View, row *fsmpb.PQValidator) *fsmpb.PQRequest {
 	if onChain := fsm.PQRequestOnChain(row); onChain != nil {
 		return onChain
 	}
-	return cmp.Or(view.PQRequestInFlight(row), fsm.PQRequestInFile(row))
+	return cmp.Or(requestInFlight(view, row), fsm.PQRequestInFile(row))
+}
+
+// requestInFlight saves the lookups for a validator whose requests the cluster has never sent.
+func requestInFlight(view *fsm.View, row *fsmpb.PQValidator) *fsmpb.PQRequest {
+	if row.GetIssued().GetStakeChange() == "" {
+		return nil
+	}
+	return view.PQRequestInFlight(row)
 }
 
 // stateOfRequest returns the empty state if the validator has no request. A request that replaces a
@@ -133,7 +144,7 @@ func (j *Judge) stateOfRequest(row *fsmpb.PQValidator) Status {
 	if row == nil {
 		return Status{}
 	}
-	inFlight := j.view.PQRequestInFlight(row)
+	inFlight := requestInFlight(j.view, row)
 	onChain := fsm.PQRequestOnChain(row)
 	switch {
 	case inFlight != nil && !proto.Equal(inFlight, onChain):

@@ -82,7 +82,9 @@ func (p *PoolSummary) WithoutFinal() (n int) {
 // Judge returns a judge that takes the sums of the consolidations from the summary. Without them,
 // each page of a list would visit the sources of all its targets.
 func (s *Summary) Judge(view *fsm.View) *Judge {
-	return &Judge{view: view, incoming: maps.Clone(s.incoming)}
+	j := NewJudge(view)
+	maps.Copy(j.incoming, s.incoming)
+	return j
 }
 
 // IsUsed reports whether the cluster has a post-quantum key, or knows of a request.

@@ -65,6 +65,9 @@ type Kind struct {
 	Notes []string
 	// LosesDuties lists the items before the others of their severity.
 	LosesDuties bool
+	// IsAhead marks a threat at a coming fork, which can last for weeks while all duties are done.
+	// Such items are listed after the others of their severity, and change no object's health.
+	IsAhead bool
 }
 
 const (

@@ -104,10 +104,13 @@ func (it *Item) ToWire(c *access.Caller) wire.AttentionItem {
 
 func mostUrgentFirst(a, b *Item) int {
 	rank := func(it *Item) int {
-		if it.Kind.LosesDuties {
-			return 0
+		switch {
+		case it.Kind.LosesDuties:
+			return -1
+		case it.Kind.IsAhead:
+			return 1
 		}
-		return 1
+		return 0
 	}
 	// Severities are compared as strings: "critical" sorts before "warning".
 	return cmp.Or(

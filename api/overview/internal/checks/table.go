@@ -65,6 +65,8 @@ var table = []*Check{
 	&unreadableDuties,
 	&chainOutlook,
 	&forkReadiness,
+	&pqDeadline,
+	&pqProblems,
 	&chainStandstill,
 	&otherGenesis,
 	&waitingSources,

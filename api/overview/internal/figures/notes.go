@@ -19,6 +19,7 @@ func Notes(f *facts.Facts, items *checks.List, c *access.Caller, keys *wire.KeyF
 	if keys.Pods > 0 {
 		notes = append(notes, forkNotes(f, items, c)...)
 	}
+	notes = append(notes, checks.PQNotes(f, c)...)
 	if !c.Limited() {
 		notes = append(notes, auditNotes(f)...)
 	}

@@ -30,8 +30,9 @@ func (e *Evaluator) worsenByItems(h wire.Health, items []*checks.Item) wire.Heal
 			h.Reason = it.Title + "."
 		}
 	}
-	if h.State == stateFromResults && stateFromResults.Rank() <= wire.HealthStateDegraded.Rank() && len(items) > 0 {
-		h.Since = cmp.Or(h.Since, items[0].Start())
+	first := slices.IndexFunc(items, func(it *checks.Item) bool { return !it.Kind.IsAhead })
+	if h.State == stateFromResults && stateFromResults.Rank() <= wire.HealthStateDegraded.Rank() && first >= 0 {
+		h.Since = cmp.Or(h.Since, items[first].Start())
 	}
 	h.Since = h.Since.UTC()
 	return h
@@ -83,6 +84,8 @@ var explainedByPause = checks.NotAttestingAnd(checks.NoLeader, checks.WritesStal
 func impliedState(it *checks.Item, own wire.HealthState) wire.HealthState {
 	isCritical := it.Kind.Severity == wire.SeverityCritical
 	switch {
+	case it.Kind.IsAhead:
+		return own
 	case own == wire.HealthStatePaused && (!isCritical || slices.Contains(explainedByPause, it.Kind)):
 		return own
 	case isCritical:

@@ -92,6 +92,13 @@ func stateCountsText(byState map[string]int64, states []string) string {
 	return strings.Join(parts, ", ")
 }
 
+func (v *statusView) izar() {
+	if len(v.PostQuantum) > 0 {
+		all := kit.SumOfPQCounts(v.PostQuantum)
+		v.summaryLine("Izar", kit.ReadyText(all), stateCountsText(all.States, kit.PQStates))
+	}
+}
+
 func (v *statusView) keys() {
 	k := v.Keys
 	inUse := []string{string(wire.KeyStateHeld), string(wire.KeyStateShared)}

@@ -57,6 +57,7 @@ func (v *statusView) draw() string {
 	v.members()
 	if !v.Unused.Validators {
 		v.keys()
+		v.izar()
 		v.deposits()
 	}
 	v.depositQueue()

@@ -147,6 +147,7 @@ func (l *describeCommand) key(ctx context.Context, cmd *cobra.Command, c *client
 			g.Row("effective balance in gwei", key.EffectiveBalanceGwei)
 		}
 		stakeRows(g, key)
+		izarRows(g, key.PostQuantum)
 		if q := key.DepositQueue; q.Place > 0 {
 			g.Row("deposit queue", fmt.Sprintf("place %d of %d", q.Place, q.Length))
 		}
@@ -202,6 +203,26 @@ func stakeRows(g *kit.Grid, key wire.Key) {
 	if holdsStake && strings.HasPrefix(key.CurrentCredentials, "0x00") {
 		g.Row("stake",
 			"not paid out until its BLS withdrawal credentials (0x00) are changed to an address: keep the mnemonic")
+	}
+}
+
+// izarRows adds where the validator stands before the Izar fork, if the server has said so.
+func izarRows(g *kit.Grid, v wire.PQValidator) {
+	if v.State == "" {
+		return
+	}
+	g.Row("Izar", v.State)
+	if v.PublicKey != "" {
+		g.Row("post-quantum key", v.PublicKey)
+	}
+	if v.SweepThreshold > 0 {
+		g.Row("sweep threshold", fmt.Sprintf("%d ETH", v.SweepThreshold))
+	}
+	if v.Target != "" {
+		g.Row("consolidation target", v.Target)
+	}
+	if v.Problem.Code != "" {
+		g.Row("problem at Izar", v.Problem.Text+": "+v.Problem.Action)
 	}
 }
 

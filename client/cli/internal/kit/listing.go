@@ -78,6 +78,12 @@ func (l *Listing) checkNamespace() error {
 	return nil
 }
 
+// GrowsWithKeys makes --watch read the list less often.
+func (l *Listing) GrowsWithKeys(cmd *cobra.Command) *cobra.Command {
+	l.perKey = true
+	return cmd
+}
+
 func (l *Listing) ByPod(cmd *cobra.Command) *cobra.Command {
 	l.perKey = true
 	cmd.Flags().StringVar(&l.OnlyPod, "pod", "", "show only this pod: NAME or NAMESPACE/NAME")

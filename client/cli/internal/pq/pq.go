@@ -14,5 +14,6 @@ func Command(a *kit.App) *cobra.Command {
 		"Register post-quantum keys for the Izar fork",
 		buildCommand(a),
 		registerCommand(a),
+		listCommand(a),
 	)
 }

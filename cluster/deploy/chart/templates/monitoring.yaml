@@ -380,6 +380,18 @@ their severity. If a row has an expr, that reports their cause, and the codes fi
     annotations:
       summary: '{{ "This version of Keysteward is not ready for a fork: {{ $labels.code }}" }}'
       description: "Upgrade before the date that `keysteward status` shows, or duties can fail."
+  # These can fire for weeks. Under the name of another alert, the critical one would mute that alert's warnings.
+  - alert: KeystewardIzarUnprepared
+    runbook: validators-are-not-ready-for-izar
+    wait: 300
+    annotations:
+      summary: '{{ "Validators are not ready for Izar: {{ $labels.code }}" }}'
+      description: "Izar exits every validator without a final request. `keysteward pq list` shows who is missing."
+  - alert: KeystewardIzarStakeAtRisk
+    runbook: validators-are-not-ready-for-izar
+    annotations:
+      summary: '{{ "Stake is at risk at Izar: {{ $labels.code }}" }}'
+      description: "Only a request before registration closes can change that. `keysteward pq list` shows what to do."
   - alert: KeystewardAttestationsUnconfirmed
     runbook: attestations-are-not-confirmed
     annotations:
