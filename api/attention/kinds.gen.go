@@ -368,6 +368,11 @@ var (
 		alert: "KeystewardPoolStopped", runbook: "duties-are-missed",
 		when: "no key of a pool attested in the last checked epoch, or in the last four epochs if the pool has fewer than four keys",
 	})
+	PqChainUnread = declare(Kind{
+		code: "pq-chain-unread", severity: "warning", area: "keys",
+		alert: "KeystewardIzarUnprepared", runbook: "validators-are-not-ready-for-izar",
+		when: "for five minutes, the leader cannot read the requests for Izar from the contract or the beacon state",
+	})
 	PqConsolidationFails = declare(Kind{
 		code: "pq-consolidation-fails", severity: "critical", area: "keys",
 		alert: "KeystewardIzarStakeAtRisk", runbook: "validators-are-not-ready-for-izar",

@@ -82,6 +82,7 @@ var attentionScenes = map[string]func(*testing.T){
 	"pause":                    TestPauseIsRecordedShownAndLimited,
 	"pause-by-owner":           TestPodPauseSparesTheNextOwner,
 	"pause-keys":               TestAttentionToPausesOfOneKeyAndOfAll,
+	"pq-chain":                 TestPQChainThatCannotBeReadIsAnItemOfTheOperator,
 	"pq-deadline":              TestPQRegistrationGrowsUrgentWithTheSchedule,
 	"pq-problems":              TestPQProblemsAreOneItemForEachPoolAndLeaveItsHealth,
 	"restore-disputes":         TestAttentionToDisputedPools,

@@ -90,7 +90,8 @@ func TestPQListFiltersPagesAndKeepsOwnersApart(t *testing.T) {
 	}}, listed)
 	require.Equal(t, listed[0], read[wire.Key](t, h.get("/v1/keys/"+httpserver.Hex(source))).PostQuantum)
 	require.Contains(t, h.pageText("/ui/key?open="+httpserver.Hex(source)), "<dt>Izar</dt><dd>Consolidates, target")
-	require.Regexp(t, `(?s)Ready for Izar.*>2<.*1 validator is missing.*Cannot take part`, h.pageText("/ui/pools?open=a"))
+	require.Regexp(t, `(?s)Ready for Izar.*>2<.*1 validator is missing.*Cannot take part`,
+		h.pageText("/ui/pools?open=a"))
 	require.Contains(t, h.get("/metrics").Body.String(), `keysteward_pq_validators{pool="b",state="no-key"} 1`)
 
 	owner := h.ofPool("b")
@@ -122,7 +123,8 @@ func TestPQRegistrationGrowsUrgentWithTheSchedule(t *testing.T) {
 
 		schedule(time.Time{})
 		h.requireAttention("")
-		require.Regexp(h, "not ready for the Izar fork.*: a. It would exit 1 validator", h.overview(h.ofPool("a")).Notes)
+		require.Regexp(h, "not ready for the Izar fork.*: a. It would exit 1 validator",
+			h.overview(h.ofPool("a")).Notes)
 		otherOwner := h.ofPool("b")
 		require.Empty(h, h.overview(otherOwner).Notes)
 
@@ -179,6 +181,22 @@ func TestPQProblemsAreOneItemForEachPoolAndLeaveItsHealth(t *testing.T) {
 	})
 }
 
+func TestPQChainThatCannotBeReadIsAnItemOfTheOperator(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		report := h.reportSetter()
+		z := h.izarPools()
+		z.Assign(z.add("a", 1))
+		report(facts.Report{PQChainProblem: "the contract has no code", PQChainProblemSince: time.Now()})
+		h.requireAttention("")
+		h.advance(5 * time.Minute)
+		require.Contains(h, h.requireAttention("pq-chain-unread")[0].Text, "has no code")
+		h.requireAttention("", h.ofPool("a"))
+		report(facts.Report{})
+		h.requireAttention("")
+	})
+}
+
 type refreshedChain struct {
 	validators.PQChain
 
@@ -191,7 +209,8 @@ func TestPQRefreshReadsTheChainOrSaysWhyNot(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, func(c *api.Config) { c.Validators.PQ.Chain = nil })
 	const path = "/v1/pq/refresh"
-	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, ""), http.StatusConflict, problem.NoBeaconNode, "")
+	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, ""),
+		http.StatusConflict, problem.NoBeaconNode, "")
 	answers := []error{errors.New("the state is pruned"), nil}
 	h.change(func(c *api.Config) {
 		c.Validators.PQ.Chain = refreshedChain{refresh: func() (err error) {

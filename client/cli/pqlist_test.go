@@ -28,7 +28,9 @@ func TestPQListShowsAGlanceUnlessMoreIsAskedFor(t *testing.T) {
 	require.NotContains(t, glance, keys[20])
 	require.Contains(t, glance, "2 more are missing")
 	require.Contains(t, glance, "wait until its deposit has left the queue")
-	for _, flag := range []string{"--all", "--missing", "--state cannot-take-part", "-o wide", "-o yaml", "--no-headers"} {
+	for _, flag := range []string{
+		"--all", "--missing", "--state cannot-take-part", "-o wide", "-o yaml", "--no-headers",
+	} {
 		require.Contains(t, sh.prints(t, "pq list "+flag), keys[21], flag)
 	}
 	require.Equal(t, keys, strings.Fields(sh.prints(t, "pq list -o name")))
@@ -54,7 +56,8 @@ func TestPQListRefreshesFirstAndJoinsPages(t *testing.T) {
 			clienttest.Answer(w, wire.PQValidatorPage{Validators: []wire.PQValidator{{Pubkey: "0x02"}}})
 		default:
 			clienttest.Answer(w, wire.PQValidatorPage{
-				Validators: []wire.PQValidator{{Pubkey: "0x01"}}, Pools: []wire.PQPoolCounts{{Ready: 2}}, NextCursor: "0x01",
+				Validators: []wire.PQValidator{{Pubkey: "0x01"}}, Pools: []wire.PQPoolCounts{{Ready: 2}},
+				NextCursor: "0x01",
 			})
 		}
 		return true
@@ -75,11 +78,13 @@ func TestStatusAndKeysShowSayWhereValidatorsStand(t *testing.T) {
 		switch r.URL.Path {
 		case "/v1/keys/" + key:
 			clienttest.Answer(w, wire.Key{Pubkey: key, PostQuantum: wire.PQValidator{
-				State: wire.PQStateSent, Target: "0x77", Problem: wire.PQProblem{Code: "c", Text: "wrong", Action: "fix it"},
+				State: wire.PQStateSent, Target: "0x77",
+				Problem: wire.PQProblem{Code: "c", Text: "wrong", Action: "fix it"},
 			}})
 		case "/v1/overview":
 			clienttest.Answer(w, wire.Overview{PostQuantum: []wire.PQPoolCounts{
-				{Ready: 1, States: map[string]int64{"registered": 1}}, {Missing: 2, States: map[string]int64{"built": 2}},
+				{Ready: 1, States: map[string]int64{"registered": 1}},
+				{Missing: 2, States: map[string]int64{"built": 2}},
 			}})
 		default:
 			return false

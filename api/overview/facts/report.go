@@ -75,6 +75,10 @@ type Report struct {
 	// Chain summarizes the duties on the chain. It dates from the last time that this member was
 	// the leader.
 	Chain *watcher.Summary `json:"chain,omitempty"`
+	// PQChainProblem says why the leader cannot read the requests for post-quantum keys. It can name
+	// hosts. PQChainProblemSince is when that began.
+	PQChainProblem      string    `json:"pqChainProblem,omitempty"`
+	PQChainProblemSince time.Time `json:"pqChainProblemSince,omitzero"`
 	// SeedUse dates from the last time that this member was the leader. For a day, a later one of
 	// any member replaces it, so that it outlasts a rolling restart.
 	SeedUse *deposits.SeedUse `json:"seedUse,omitempty"`

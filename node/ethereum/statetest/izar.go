@@ -57,7 +57,8 @@ func (z *Izar) AddValidator(pool string, owner byte) (pubkey []byte) {
 // SetStatus changes what the beacon chain shows about a validator.
 func (z *Izar) SetStatus(pubkey []byte, status string) {
 	z.Must(fsmpb.NewCommand(&fsmpb.ObserveValidators{Validators: []*fsmpb.Validator{{
-		Pubkey: pubkey, Status: status, Index: z.View().Key(pubkey).GetValidatorIndex(), EffectiveBalanceGwei: stakeGwei,
+		Pubkey: pubkey, Status: status, Index: z.View().Key(pubkey).GetValidatorIndex(),
+		EffectiveBalanceGwei: stakeGwei,
 	}}}))
 }
 

@@ -29,7 +29,8 @@ var (
 	PQUnregistered = &Kind{
 		Code: "pq-unregistered", Severity: warning, Area: wire.AreaKeys, IsAhead: true,
 		Alert: izarWarningAlert, Runbook: izarRunbook,
-		When:  "Izar is scheduled, and validators of a pool have no [final request](../reference/post-quantum.md#states)",
+		When: "Izar is scheduled, and validators of a pool have no " +
+			"[final request](../reference/post-quantum.md#states)",
 		Notes: []string{"While only Heze is scheduled, `keysteward status` has a note instead."},
 	}
 	PQDeadline = &Kind{

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/scope"
 	"github.com/keysteward/keysteward/api/wire"
@@ -80,6 +81,9 @@ func pqProblemItems(f *facts.Facts) (items []Item) {
 				it.Action = "Registration is assumed to have closed on " + closes.Format(ForkTimeLayout) +
 					", so tell the owner. Only if it is still open: " + p.problem.Action + "."
 			}
+			text := withReason(nameAffected(affected), p.problem.Text)
+			brief := Brief{Text: text, Action: it.Action, Command: it.Command}
+			it.Brief = func(*access.Caller) Brief { return brief }
 			items = append(items, it)
 		}
 	}

@@ -67,6 +67,7 @@ var table = []*Check{
 	&forkReadiness,
 	&pqDeadline,
 	&pqProblems,
+	&pqChainReading,
 	&chainStandstill,
 	&otherGenesis,
 	&waitingSources,

@@ -96,7 +96,8 @@ func printPools(g *kit.Grid, list wire.PQValidatorPage) {
 	}
 	g.Note("%s for Izar.", kit.ReadyText(kit.SumOfPQCounts(list.Pools)))
 	if forks := list.Forks; !forks.IzarAt.IsZero() {
-		g.Note("Izar: %s. Assumed end of registration: %s.", kit.MinuteText(forks.IzarAt), kit.MinuteText(forks.ClosesAt))
+		g.Note("Izar: %s. Assumed end of registration: %s.",
+			kit.MinuteText(forks.IzarAt), kit.MinuteText(forks.ClosesAt))
 	}
 	g.Note("")
 	// The summary consists of notes, so that --watch takes only the validators for rows.
