@@ -64,7 +64,7 @@ linters:
             - "!${config-path}/client/signerproxy/sim*_test.go" # runs the proxy against the leader's real code
             - "!${config-path}/client/cli/internal/mistakes/*_test.go" # runs commands against real servers
             - "!${config-path}/client/cli/poolfields_test.go" # continues the server's round trip of a pool
-            - "${config-path}/api/{attention,restoreadvice,wire}/*.go"
+            - "${config-path}/api/{attention,pqwire,restoreadvice,wire}/*.go"
             - "${config-path}/node/{atomicfile,format,logqueue,outside,redial,reload,shell,sleep,textfile}/**.go"
             - "${config-path}/node/backup/*.go"
             - "${config-path}/node/ethereum/{leanxmss,pqfile,signinghistory,validator}/**.go"
@@ -72,6 +72,7 @@ linters:
           allow:
             - github.com/keysteward/keysteward/client
             - github.com/keysteward/keysteward/api/attention
+            - github.com/keysteward/keysteward/api/pqwire
             - github.com/keysteward/keysteward/api/restoreadvice
             - github.com/keysteward/keysteward/api/wire
             - github.com/keysteward/keysteward/fsm/audit

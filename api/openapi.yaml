@@ -465,6 +465,61 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/ImportedKeys"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/pq/imports:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: importPQKeys
+      tags: [keys]
+      summary: Import the account seeds of post-quantum keys
+      description: |
+        Up to 100 keys. Their seeds of 32 bytes follow each other in one plaintext, encrypted by HPKE
+        for the recipient in `GET /v1/seed`, with `keysteward/v1/import-account-seeds` and the
+        cluster ID as info. A key's registration or the chain says which validator it belongs to. If
+        any key has a `refusal`, none is imported. Repeating is safe. Afterwards upload each key's
+        caches, and complete it with `PUT /v1/pq/keys/{pubkey}`. 409 `stale-recipient` if the leader
+        has changed since the GET. Roles: admin.
+      parameters:
+        - {name: dryRun, in: query, schema: {type: boolean}, description: "Check the keys, and change nothing."}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PQImport"}
+      responses:
+        "200":
+          description: The result for each key, in the same order.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PQImportResults"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/pq/export-previews:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: previewPQExport
+      tags: [keys]
+      summary: List the post-quantum keys that an export must include
+      description: |
+        Takes the BLS public keys of 1 to 1,000 validators, and changes nothing. Download the caches
+        of these keys before the export retires their validators. 409 `wrong-state` if a key is
+        incomplete. Roles: admin.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PublicKeys"}
+      responses:
+        "200":
+          description: The keys, without history and registration.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PQExportPreview"}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/keys/missing-deposits:
     parameters:
       - {$ref: "#/components/parameters/Forward"}
@@ -502,7 +557,8 @@ paths:
         `exportId` is safe; with another one it needs `again` (409 `wrong-state`). The secrets
         have the format of an allocation's, with `keysteward/v1/export-keys`, the cluster ID and
         `exportId` as info. Get the keys' slashing protection from `/v1/keys/export-history`
-        afterwards. Roles: admin.
+        afterwards. `accountSeeds` has 32 bytes for each of `postQuantumKeys`, with
+        `keysteward/v1/export-account-seeds` in place of that first text. Roles: admin.
       requestBody:
         required: true
         content:
@@ -605,8 +661,9 @@ paths:
       tags: [keys]
       summary: Remove the secrets of imported keys
       description: |
-        Erases all keys or none. Each must be imported, and either be retired with its stake
-        withdrawn, or be exported by one of `openedExports`, with no exit awaited and no restore
+        Erases all keys or none, with their imported post-quantum keys. Each must be imported or
+        have such a key, and either be retired with its stake withdrawn, or be exported with that
+        key by one of `openedExports`, with no exit awaited and no restore
         open (409 `wrong-state`). Repeating is safe. The public key, its signing history and its
         events stay. Older backups keep the encrypted secret, and so do the nodes' old log entries
         and snapshots for up to three weeks. Roles: admin.
@@ -5386,6 +5443,10 @@ components:
           type: array
           description: Up to 1,000 keys whose import the restore has undone, and that were not imported again.
           items: {type: string}
+        discardedAccountSeeds:
+          type: array
+          description: Up to 1,000 validators whose post-quantum key has lost its seed in a restore, and was not imported again.
+          items: {type: string}
         erasedKeys:
           type: array
           description: The keys that stay erased, although the backup has their secrets.
@@ -6209,6 +6270,10 @@ components:
         recipient: {$ref: "#/components/schemas/Recipient"}
         force: {type: boolean, description: Take keys from pods that use the remote signer.}
         again: {type: boolean, description: "Confirms that the copy of an earlier export is destroyed. If it still signs, the key is slashed."}
+        postQuantumKeys:
+          type: array
+          description: The public keys that `/v1/pq/export-previews` lists. Without them, no post-quantum key is exported, and no imported account seed can be erased afterwards.
+          items: {type: string}
     ExportedKeys:
       type: object
       additionalProperties: false
@@ -6216,6 +6281,51 @@ components:
       properties:
         secrets: {$ref: "#/components/schemas/Sealed"}
         pauses: {type: array, items: {$ref: "#/components/schemas/Pause"}, description: "The pauses that cover exported keys. They cannot stop the exported copies."}
+        postQuantumKeys: {type: array, items: {$ref: "#/components/schemas/PQKeyFiles"}}
+        accountSeeds: {$ref: "#/components/schemas/Sealed"}
+    PQKeyFiles:
+      type: object
+      description: The public content of a post-quantum key's files, without its caches.
+      additionalProperties: false
+      required: [chainId, publicKey, vrfRoot, logLeaves, logSlots]
+      properties:
+        chainId: {type: integer, format: int64}
+        publicKey: {type: string, description: 40 bytes in hexadecimal.}
+        vrfRoot: {type: string, description: 40 bytes in hexadecimal.}
+        logLeaves: {type: integer, description: "The key has 2^logLeaves leaves. Only a custom network allows less than 32."}
+        logSlots: {type: integer, description: "The key covers 2^logSlots slots."}
+        path: {type: string, description: "The ERC-8517 path of a key from the cluster's seed. An import ignores it."}
+        history: {type: string, description: "The text of a file of EIP-8559 that has this key. An import needs it."}
+        registration: {type: string, description: "The calldata of EIP-8483 that registers this key, in hexadecimal. It names the validator, and has the proof of possession."}
+    PQImport:
+      type: object
+      additionalProperties: false
+      required: [recipient, sealed, keys]
+      properties:
+        recipient: {$ref: "#/components/schemas/Recipient"}
+        sealed: {$ref: "#/components/schemas/Sealed"}
+        keys: {type: array, items: {$ref: "#/components/schemas/PQKeyFiles"}}
+    PQImportResults:
+      type: object
+      additionalProperties: false
+      required: [keys]
+      properties:
+        keys: {type: array, items: {$ref: "#/components/schemas/PQImportResult"}}
+    PQImportResult:
+      type: object
+      additionalProperties: false
+      properties:
+        pubkey: {type: string, description: "The BLS public key of its validator, if that is known."}
+        refusal: {type: string, description: "Why the key cannot be imported, and what to do."}
+        lacksValidator: {type: boolean, description: "The refusal ends once the validator's BLS key is imported."}
+        known: {type: boolean, description: "The cluster already had the seed, and has checked the caches."}
+        replaces: {type: boolean, description: "The validator had another post-quantum key, which the chain does not need."}
+    PQExportPreview:
+      type: object
+      additionalProperties: false
+      required: [keys]
+      properties:
+        keys: {type: array, items: {$ref: "#/components/schemas/PQKeyFiles"}}
     PQSeedRequest:
       type: object
       additionalProperties: false
@@ -6371,6 +6481,11 @@ components:
           type: array
           x-go-type-skip-optional-pointer: false # RestoredBackup stays comparable in Go
           description: The keys whose import is undone. The backup lacks their secrets, or has them retired.
+          items: {type: string}
+        discardedAccountSeeds:
+          type: array
+          x-go-type-skip-optional-pointer: false # RestoredBackup stays comparable in Go
+          description: The validators whose imported post-quantum key the backup lacks.
           items: {type: string}
         retiredAgain:
           type: array

@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/ethereum/leanxmss"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -22,6 +23,9 @@ type ExportOptions struct {
 	Force bool
 	// Again confirms that the copies from an earlier export of these keys have been destroyed.
 	Again bool
+	// PostQuantumKeys is the result of [Client.PreviewPQExport]. Without it, the validators'
+	// post-quantum keys stay in the cluster.
+	PostQuantumKeys []leanxmss.Key
 }
 
 // ExportKeys retires the keys and returns their secrets in the same order. It exports either all of
@@ -41,10 +45,14 @@ func (c *Client) ExportKeys(ctx context.Context, keys []validator.PublicKey, opt
 	for _, key := range keys {
 		request.Pubkeys = append(request.Pubkeys, key.String())
 	}
+	for _, key := range options.PostQuantumKeys {
+		request.PostQuantumKeys = append(request.PostQuantumKeys, key.PublicKey.String())
+	}
 	answer, err := doAs[wire.ExportedKeys](ctx, c, call{
 		method: http.MethodPost,
 		path:   pathKeys + "/export",
 		json:   request,
+		limit:  maxList,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("export keys: %w", err)
@@ -54,5 +62,10 @@ func (c *Client) ExportKeys(ctx context.Context, keys []validator.PublicKey, opt
 		return nil, err
 	}
 	set.Pauses = answer.Pauses
+	set.PostQuantum, err = openPQKeys(private, wire.SeedExportInfo(clusterID, options.ID), answer, options.PostQuantumKeys)
+	if err != nil {
+		set.Zero()
+		return nil, err
+	}
 	return set, nil
 }

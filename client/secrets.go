@@ -22,6 +22,8 @@ type KeySet struct {
 	// Pauses is set by ExportKeys. It lists the signing pauses that apply to the exported keys. A
 	// pause cannot stop an exported copy from signing.
 	Pauses []wire.Pause
+	// PostQuantum is set by ExportKeys, in the order of ExportOptions.PostQuantumKeys.
+	PostQuantum []MovedPQKey
 }
 
 // ValidatorKey is a validator key. It prints without its secret.
@@ -36,6 +38,9 @@ type ValidatorKey struct {
 func (s *KeySet) Zero() {
 	for _, key := range s.Keys {
 		key.Secret.Zero()
+	}
+	for i := range s.PostQuantum {
+		s.PostQuantum[i].Seed.Zero()
 	}
 }
 

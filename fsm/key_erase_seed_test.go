@@ -102,6 +102,8 @@ func TestSeedErasureSurvivesRestores(t *testing.T) {
 	erased := snapshot(t, r.View())
 	r.ok(seedImport(key, 'a'))
 	importedAgain := snapshot(t, r.View())
+	r.requireErasureRefused("pq-seed-unexported", erasureOf(key, "e"))
+	r.exportWithSeeds("e", key)
 	r.ok(erasureOf(key, "e"))
 	for i, backup := range [][]byte{erased, without, importedAgain, with} {
 		r.restoreAndBegin(hexName([]byte{byte(i)}), backup)

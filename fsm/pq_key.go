@@ -262,6 +262,8 @@ func (w pqTxn) importKey(c *fsmpb.ImportPQKey) Result {
 	}
 	proofLeaf := &fsmpb.LeafRange{First: stored.GetProofLeaf(), Last: stored.GetProofLeaf()}
 	stored.UsedLeaves = mergeLeaves(stored.GetUsedLeaves(), k.GetUsedLeaves(), []*fsmpb.LeafRange{proofLeaf})
+	// The history has returned, so it is complete again.
+	stored.ExportId = ""
 	if !HasPQSecret(stored) {
 		stored.Sealed = k.GetSealed()
 		stored.ErasureSteps += stored.GetErasureSteps() % 2

@@ -47,6 +47,12 @@ func (v *View) HasUnexportedSeed(exported *fsmpb.Key) bool {
 	})
 }
 
+// MayLackLeaves reports whether the key was exported, and its validator has returned without it. The
+// key may have signed at leaves that the cluster does not know.
+func (v *View) MayLackLeaves(k *fsmpb.PQKey) bool {
+	return k.GetExportId() != "" && !isExported(v.Key(k.GetPubkey()))
+}
+
 // ForeseePQImport returns the refusal that an import would get, or nil. It ignores the ciphertext.
 func (v *View) ForeseePQImport(c *fsmpb.ImportPQKey) *Refusal {
 	k := c.GetKey()

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 
 	"google.golang.org/protobuf/proto"
 
@@ -41,6 +42,7 @@ func mergePQKeys(saved, discarded *fsmpb.PQKey) *fsmpb.PQKey {
 	k := proto.CloneOf(saved)
 	k.UsedLeaves = mergeLeaves(saved.GetUsedLeaves(), discarded.GetUsedLeaves())
 	k.Requested = saved.GetRequested() || discarded.GetRequested()
+	k.ExportId = cmp.Or(saved.GetExportId(), discarded.GetExportId())
 	if saved.GetTrees() == nil && bytes.Equal(saved.GetPubkey(), discarded.GetPubkey()) {
 		k.Trees = discarded.GetTrees()
 		k.ProofLeaf = discarded.GetProofLeaf()

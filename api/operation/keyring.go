@@ -39,6 +39,9 @@ func (s *Service) getKeyring(c *httpserver.Call) (httpserver.Answer, error) {
 	for k := range view.EncryptedBelow(math.MaxUint32) {
 		imported[fsm.DataKeyVersion(k.GetSealed())]++
 	}
+	for k := range view.PQKeysEncryptedBelow(math.MaxUint32) {
+		imported[fsm.DataKeyVersion(k.GetSealed())]++
+	}
 	for _, t := range status.GetVersions() {
 		w.Terms = append(w.Terms, wire.SealTerm{
 			Term: int64(t.GetVersion()), Records: httpserver.Int(t.GetRecords()), Uses: httpserver.Int(t.GetUses()),

@@ -87,6 +87,7 @@ func (s *Service) restoreFrom(c *httpserver.Call, in io.Reader) (httpserver.Answ
 		return httpserver.Answer{}, restoreProblem(err)
 	}
 	answer := restoredBackupOf(file, before, restored)
+	answer.DiscardedAccountSeeds = optionalKeys(slices.Collect(running.DiscardedSeeds(restored)))
 	answer.Changes = new(restoreChanges(running, restored))
 	answer.SubmittedExits = submittedExits(running, restored)
 	if dryRun {

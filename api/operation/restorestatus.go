@@ -109,6 +109,11 @@ func addKeysOfRestore(w *wire.Restore, view *fsm.View) {
 			w.DiscardedImports = append(w.DiscardedImports, httpserver.Hex(pubkey))
 		}
 	}
+	for pubkey := range view.LostSeeds() {
+		if len(w.DiscardedAccountSeeds) < fsm.MaxPauseTargets {
+			w.DiscardedAccountSeeds = append(w.DiscardedAccountSeeds, httpserver.Hex(pubkey))
+		}
+	}
 	for pubkey := range view.KeptErased() {
 		w.ErasedKeys = append(w.ErasedKeys, httpserver.Hex(pubkey))
 	}

@@ -69,6 +69,8 @@ var routeRights = map[string]rights{
 	"POST /v1/keys/export":                          {"admin", nothing, nothing},
 	"POST /v1/pq/seeds":                             {"admin", nothing, nothing},
 	"PUT /v1/pq/keys/{pubkey}":                      {"admin", nothing, nothing},
+	"POST /v1/pq/imports":                           {"admin", nothing, nothing},
+	"POST /v1/pq/export-previews":                   {"admin", nothing, nothing},
 	"POST /v1/keys/erase":                           {"admin", nothing, nothing},
 	"POST /v1/keys/lookup":                          {"admin operator viewer", shown, nothing},
 	"POST /v1/keys/confirm-stopped":                 {"admin operator", nothing, nothing},

@@ -26,13 +26,26 @@ func (s *Service) exportKeys(c *httpserver.Call, body wire.KeyExport) (httpserve
 		return httpserver.Answer{}, err
 	}
 	export := &fsmpb.ExportKeys{Pubkeys: pubkeys, ExportId: body.ExportID, Force: body.Force, Again: body.Again}
+	seeds, err := s.includePQKeys(c, export, body.PostQuantumKeys)
+	defer clear(seeds)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
 	if _, err := c.Propose(fsmpb.NewCommand(export)); err != nil {
 		return httpserver.Answer{}, err
 	}
 	view := c.Node().View()
 	secrets, err := s.encryptKeys(c.Context(), view, body.Recipient,
 		wire.ExportInfo(view.Meta().GetClusterId(), body.ExportID), pubkeys, 0)
-	return uncachedAnswer(wire.ExportedKeys{Secrets: secrets, Pauses: pausesOf(view, pubkeys)}), err
+	answer := wire.ExportedKeys{Secrets: secrets, Pauses: pausesOf(view, pubkeys)}
+	if err == nil && len(seeds) > 0 {
+		answer.PostQuantumKeys, err = s.filesOfExport(view, export)
+	}
+	if err == nil && len(seeds) > 0 {
+		answer.AccountSeeds, err = body.Recipient.Seal(
+			wire.SeedExportInfo(view.Meta().GetClusterId(), body.ExportID), seeds)
+	}
+	return uncachedAnswer(answer), err
 }
 
 // pubkeyList parses the field pubkeys of a request.

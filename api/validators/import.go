@@ -22,14 +22,9 @@ func (s *Service) importKeys(c *httpserver.Call, body wire.SealedKeys) (httpserv
 	if err := checkPool(c.Node().View(), body.Pool); err != nil {
 		return httpserver.Answer{}, err
 	}
-	if body.Recipient.Kem != s.seedRecipient.Kem || !bytes.Equal(body.Recipient.Key, s.seedRecipient.Key) {
-		return httpserver.Answer{}, problem.New(problem.StaleRecipient,
-			"the keys are encrypted for another node, or this node has restarted since: read /v1/seed again")
-	}
-	plaintext, err := body.Sealed.Open(s.seedKey, wire.ImportInfo(c.Node().View().Meta().GetClusterId()))
+	plaintext, err := s.openImport(body.Recipient, body.Sealed, wire.ImportInfo(c.Node().View().Meta().GetClusterId()))
 	if err != nil {
-		return httpserver.Answer{}, problem.BadField("sealed",
-			"cannot be decrypted: it was encrypted for another cluster or altered")
+		return httpserver.Answer{}, err
 	}
 	defer clear(plaintext)
 	secrets, pubkeys, err := readImport(plaintext)
@@ -69,6 +64,19 @@ func (s *Service) importKeys(c *httpserver.Call, body wire.SealedKeys) (httpserv
 		}
 	}
 	return httpserver.OK(list), nil
+}
+
+// openImport decrypts the secrets of an import. The caller clears them.
+func (s *Service) openImport(to wire.Recipient, sealed wire.Sealed, info []byte) ([]byte, error) {
+	if to.Kem != s.seedRecipient.Kem || !bytes.Equal(to.Key, s.seedRecipient.Key) {
+		return nil, problem.New(problem.StaleRecipient,
+			"the keys are encrypted for another node, or this node has restarted since: read /v1/seed again")
+	}
+	plaintext, err := sealed.Open(s.seedKey, info)
+	if err != nil {
+		return nil, problem.BadField("sealed", "cannot be decrypted: it was encrypted for another cluster or altered")
+	}
+	return plaintext, nil
 }
 
 // checkReturningKeys refuses to import a key that was retired in a pool that the caller has no

@@ -158,15 +158,23 @@ func (s *Service) beginChoice(
 func (s *Service) usersOfCandidates(
 	c *httpserver.Call, choices []*generationChoice,
 ) (map[leanxmss.Parameter][][]byte, error) {
-	if s.cfg.PQ.Chain == nil {
-		return map[leanxmss.Parameter][][]byte{}, nil
-	}
 	var parameters []leanxmss.Parameter
 	view := c.Node().View()
 	for _, g := range choices {
 		for _, k := range slices.AppendSeq(slices.Clip(g.candidates), view.PQKeysOf(g.pubkey)) {
 			parameters = append(parameters, leanxmss.Parameter(k.GetParameter()))
 		}
+	}
+	return s.usersOfParameters(c, parameters)
+}
+
+// usersOfParameters returns the validators that have sent or registered keys with these first
+// halves.
+func (s *Service) usersOfParameters(
+	c *httpserver.Call, parameters []leanxmss.Parameter,
+) (map[leanxmss.Parameter][][]byte, error) {
+	if s.cfg.PQ.Chain == nil || len(parameters) == 0 {
+		return map[leanxmss.Parameter][][]byte{}, nil
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), keyUsersTimeout)
 	defer cancel()
@@ -180,7 +188,7 @@ func (s *Service) usersOfCandidates(
 		reason = "ask the cluster's operator"
 	}
 	p := problem.New(problem.NotReady,
-		"the leader cannot read which post-quantum keys are on the chain, so it chooses none: %s", reason)
+		"the leader cannot read which post-quantum keys are on the chain, so it gives no validator one: %s", reason)
 	p.Retry = 5 * time.Second
 	return nil, p
 }

@@ -101,6 +101,8 @@ func (s *Service) Routes() []httpserver.Route {
 		op(post, "/v1/pq/seeds", anyPoolAdmins.NoSessions(), onLeader,
 			httpserver.WithBody(s.discloseAccountSeeds), "dryRun"),
 		op(put, "/v1/pq/keys/{pubkey}", keyAdmins.NoSessions(), onLeader, httpserver.WithBody(s.putPQTrees)),
+		op(post, "/v1/pq/imports", anyPoolAdmins.NoSessions(), onLeader, httpserver.WithBody(s.importPQKeys), "dryRun"),
+		op(post, "/v1/pq/export-previews", admins.NoSessions(), onLeader, httpserver.WithBody(s.previewPQExport)),
 		op(post, "/v1/keys/erase", admins.NoSessions(), onLeader, httpserver.WithBody(eraseKeys)),
 		op(post, "/v1/keys/import-history", changers.NoSessions(), onLeader, s.importHistory, "time"),
 		op(post, "/v1/keys/export-history", changers.WithSessions(), onLeader, httpserver.WithBody(s.exportHistory)),

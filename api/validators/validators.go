@@ -58,6 +58,10 @@ type Sealer interface {
 	) (fsm.Imported, error)
 	// AccountSeed derives or decrypts the secret of a post-quantum key. The caller must zero it.
 	AccountSeed(ctx context.Context, k *fsmpb.PQKey) (*leanxmss.AccountSeed, error)
+	// ImportPQKey encrypts the account seed into a copy of the command, and proposes that.
+	ImportPQKey(
+		ctx context.Context, c *fsmpb.ImportPQKey, seed *leanxmss.AccountSeed, caller *fsmpb.Caller, requestID string,
+	) error
 	// InstallSeed encrypts the seed and proposes to store it on behalf of the caller.
 	InstallSeed(ctx context.Context, seed *validator.Seed, caller *fsmpb.Caller, requestID string) error
 	// Sealed reports whether the node is sealed, and why.

@@ -3247,8 +3247,16 @@ type ExitRequest struct {
 
 // ExportedKeys defines model for ExportedKeys.
 type ExportedKeys struct {
+	// AccountSeeds One HPKE message in base mode with HKDF-SHA256 and AES-256-GCM, without associated data:
+	// the encapsulated key (32 bytes for KEM 32, 1120 for KEM 25722), then the ciphertext. HPKE's
+	// `info` is a series of texts, each preceded by its length in 4 bytes, big endian. For an
+	// allocation they are `keysteward/v1/allocation-secrets`, cluster ID, namespace, pod and UID.
+	// docs/reference/http-api.md has the other uses, the plaintexts and a test vector.
+	AccountSeeds Sealed `json:"accountSeeds,omitempty,omitzero"`
+
 	// Pauses The pauses that cover exported keys. They cannot stop the exported copies.
-	Pauses []Pause `json:"pauses,omitempty,omitzero"`
+	Pauses          []Pause      `json:"pauses,omitempty,omitzero"`
+	PostQuantumKeys []PQKeyFiles `json:"postQuantumKeys,omitempty,omitzero"`
 
 	// Secrets One HPKE message in base mode with HKDF-SHA256 and AES-256-GCM, without associated data:
 	// the encapsulated key (32 bytes for KEM 32, 1120 for KEM 25722), then the ciphertext. HPKE's
@@ -3622,6 +3630,9 @@ type KeyExport struct {
 
 	// Force Take keys from pods that use the remote signer.
 	Force bool `json:"force,omitempty,omitzero"`
+
+	// PostQuantumKeys The public keys that `/v1/pq/export-previews` lists. Without them, no post-quantum key is exported, and no imported account seed can be erased afterwards.
+	PostQuantumKeys []string `json:"postQuantumKeys,omitempty,omitzero"`
 
 	// Pubkeys 1 to 1,000 public keys.
 	Pubkeys []string `json:"pubkeys"`
@@ -4346,12 +4357,55 @@ type PQCacheSelection struct {
 	Pubkeys []string `json:"pubkeys,omitempty,omitzero"`
 }
 
+// PQExportPreview defines model for PQExportPreview.
+type PQExportPreview struct {
+	Keys []PQKeyFiles `json:"keys"`
+}
+
 // PQForks A time is absent if no beacon node has scheduled its fork.
 type PQForks struct {
 	// ClosesAt When registration is assumed to close: 1,000 epochs before Izar.
 	ClosesAt time.Time `json:"closesAt,omitempty,omitzero"`
 	HezeAt   time.Time `json:"hezeAt,omitempty,omitzero"`
 	IzarAt   time.Time `json:"izarAt,omitempty,omitzero"`
+}
+
+// PQImport defines model for PQImport.
+type PQImport struct {
+	Keys []PQKeyFiles `json:"keys"`
+
+	// Recipient HPKE public key (RFC 9180) for which secrets are encrypted.
+	Recipient Recipient `json:"recipient"`
+
+	// Sealed One HPKE message in base mode with HKDF-SHA256 and AES-256-GCM, without associated data:
+	// the encapsulated key (32 bytes for KEM 32, 1120 for KEM 25722), then the ciphertext. HPKE's
+	// `info` is a series of texts, each preceded by its length in 4 bytes, big endian. For an
+	// allocation they are `keysteward/v1/allocation-secrets`, cluster ID, namespace, pod and UID.
+	// docs/reference/http-api.md has the other uses, the plaintexts and a test vector.
+	Sealed Sealed `json:"sealed"`
+}
+
+// PQImportResult defines model for PQImportResult.
+type PQImportResult struct {
+	// Known The cluster already had the seed, and has checked the caches.
+	Known bool `json:"known,omitempty,omitzero"`
+
+	// LacksValidator The refusal ends once the validator's BLS key is imported.
+	LacksValidator bool `json:"lacksValidator,omitempty,omitzero"`
+
+	// Pubkey The BLS public key of its validator, if that is known.
+	Pubkey string `json:"pubkey,omitempty,omitzero"`
+
+	// Refusal Why the key cannot be imported, and what to do.
+	Refusal string `json:"refusal,omitempty,omitzero"`
+
+	// Replaces The validator had another post-quantum key, which the chain does not need.
+	Replaces bool `json:"replaces,omitempty,omitzero"`
+}
+
+// PQImportResults defines model for PQImportResults.
+type PQImportResults struct {
+	Keys []PQImportResult `json:"keys"`
 }
 
 // PQKeyChoice The post-quantum key that a validator has or gets, or the obstacle.
@@ -4378,6 +4432,32 @@ type PQKeyChoice struct {
 
 	// VrfRoot Present if the key is built.
 	VrfRoot string `json:"vrfRoot,omitempty,omitzero"`
+}
+
+// PQKeyFiles The public content of a post-quantum key's files, without its caches.
+type PQKeyFiles struct {
+	ChainID int64 `json:"chainId"`
+
+	// History The text of a file of EIP-8559 that has this key. An import needs it.
+	History string `json:"history,omitempty,omitzero"`
+
+	// LogLeaves The key has 2^logLeaves leaves. Only a custom network allows less than 32.
+	LogLeaves int `json:"logLeaves"`
+
+	// LogSlots The key covers 2^logSlots slots.
+	LogSlots int `json:"logSlots"`
+
+	// Path The ERC-8517 path of a key from the cluster's seed. An import ignores it.
+	Path string `json:"path,omitempty,omitzero"`
+
+	// PublicKey 40 bytes in hexadecimal.
+	PublicKey string `json:"publicKey"`
+
+	// Registration The calldata of EIP-8483 that registers this key, in hexadecimal. It names the validator, and has the proof of possession.
+	Registration string `json:"registration,omitempty,omitzero"`
+
+	// VrfRoot 40 bytes in hexadecimal.
+	VrfRoot string `json:"vrfRoot"`
 }
 
 // PQOutcome `issued`: the request was needed, and this call makes it. `sending`: the funding account has it already. `on-chain`: it was sent before.
@@ -5159,6 +5239,9 @@ type Restore struct {
 	// DepositsStopped Whether a funding account awaits `deposits resume`.
 	DepositsStopped bool `json:"depositsStopped,omitempty,omitzero"`
 
+	// DiscardedAccountSeeds Up to 1,000 validators whose post-quantum key has lost its seed in a restore, and was not imported again.
+	DiscardedAccountSeeds []string `json:"discardedAccountSeeds,omitempty,omitzero"`
+
 	// DiscardedImports Up to 1,000 keys whose import the restore has undone, and that were not imported again.
 	DiscardedImports []string `json:"discardedImports,omitempty,omitzero"`
 
@@ -5295,6 +5378,9 @@ type RestoredBackup struct {
 
 	// ClusterID Cluster ID of the backup, now that of this cluster.
 	ClusterID string `json:"clusterId"`
+
+	// DiscardedAccountSeeds The validators whose imported post-quantum key the backup lacks.
+	DiscardedAccountSeeds *[]string `json:"discardedAccountSeeds,omitempty"`
 
 	// DiscardedImports The keys whose import is undone. The backup lacks their secrets, or has them retired.
 	DiscardedImports *[]string `json:"discardedImports,omitempty"`
@@ -6544,6 +6630,12 @@ type PutPQCacheParams struct {
 	VrfRoot string `form:"vrfRoot,omitempty" json:"vrfRoot,omitempty,omitzero"`
 }
 
+// ImportPQKeysParams defines parameters for ImportPQKeys.
+type ImportPQKeysParams struct {
+	// DryRun Check the keys, and change nothing.
+	DryRun bool `form:"dryRun,omitempty" json:"dryRun,omitempty,omitzero"`
+}
+
 // IssuePQRequestsParams defines parameters for IssuePQRequests.
 type IssuePQRequestsParams struct {
 	// DryRun Check the entries, and make no request.
@@ -7184,6 +7276,12 @@ type OfferKeysJSONRequestBody = OfferRequest
 
 // RegisterOffersJSONRequestBody defines body for RegisterOffers for application/json ContentType.
 type RegisterOffersJSONRequestBody = Registration
+
+// PreviewPQExportJSONRequestBody defines body for PreviewPQExport for application/json ContentType.
+type PreviewPQExportJSONRequestBody = PublicKeys
+
+// ImportPQKeysJSONRequestBody defines body for ImportPQKeys for application/json ContentType.
+type ImportPQKeysJSONRequestBody = PQImport
 
 // PutPQTreesJSONRequestBody defines body for PutPQTrees for application/json ContentType.
 type PutPQTreesJSONRequestBody = PQTrees

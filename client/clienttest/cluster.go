@@ -25,6 +25,7 @@ import (
 	"github.com/keysteward/keysteward/api/apitest"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/leanxmss"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/test/porttest"
 )
@@ -75,6 +76,8 @@ type Cluster struct {
 	PageSize int
 	// Beacon is the beacon node of all servers. It may be nil.
 	Beacon *BeaconNode
+	// PQUsers, if set, answers which validators have a post-quantum key on the chain.
+	PQUsers func(leanxmss.Parameter) ([][]byte, error)
 	// Genesis, if set, starts a chain with epochs of [Epoch], and the servers use that chain's
 	// clock to judge validator duties.
 	Genesis time.Time

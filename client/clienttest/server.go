@@ -105,6 +105,9 @@ func (m member) newServer(s settings) (*httpserver.Server, error) {
 		cfg.Overview.Genesis = m.c.Genesis
 		cfg.Overview.Epoch = Epoch
 	}
+	if m.c.PQUsers != nil {
+		cfg.Validators.PQ.Chain = pqUsers{c: m.c}
+	}
 	if m.c.Beacon != nil {
 		cfg.Validators.Beacon = m.c.Beacon
 	}

@@ -94,24 +94,33 @@ func (f Found) open(common Password, derive deriveFunc) ([]Entry, error) {
 	if f.key.Format == finder.Raw {
 		return f.decodeRaw(text)
 	}
+	var keys []Entry
+	err = f.tryPasswords(common, func(password Password) (err error) {
+		keys, err = f.decrypt(text, password, derive)
+		return err
+	})
+	return keys, err
+}
+
+// tryPasswords calls decrypt with the keystore's possible passwords, until one is not wrong.
+func (f Found) tryPasswords(common Password, decrypt func(Password) error) error {
 	// failure is the error for the first password that was tried, because that password was the
 	// most likely to be correct.
 	var failure error
 	if common.isSet() {
-		keys, err := f.decrypt(text, common, derive)
-		if !errors.Is(err, ErrPassword) {
-			return keys, err
+		failure = decrypt(common)
+		if !errors.Is(failure, ErrPassword) {
+			return failure
 		}
-		failure = err
 	}
 	for _, source := range f.passwords(common) {
-		keys, err := f.decryptWithFile(text, source, derive)
+		err := decryptWithFile(source, decrypt)
 		if err == nil || errors.Is(err, ErrKeystore) || errors.Is(err, ErrPublicKeyMismatch) {
-			return keys, err
+			return err
 		}
 		failure = cmp.Or(failure, fmt.Errorf("password file %s: %w", source.Name, err))
 	}
-	return nil, cmp.Or(failure, ErrNoPassword)
+	return cmp.Or(failure, ErrNoPassword)
 }
 
 func (f Found) passwords(common Password) []finder.Source {
@@ -129,18 +138,18 @@ func (f Found) passwords(common Password) []finder.Source {
 	return all
 }
 
-func (f Found) decryptWithFile(text []byte, source finder.Source, derive deriveFunc) ([]Entry, error) {
+func decryptWithFile(source finder.Source, decrypt func(Password) error) error {
 	raw, err := source.Bytes(textfile.MaxSize)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer clear(raw)
 	password, err := decodePassword(raw)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer password.Zero()
-	return f.decrypt(text, password, derive)
+	return decrypt(password)
 }
 
 func (f Found) decrypt(text []byte, password Password, derive deriveFunc) ([]Entry, error) {

@@ -49,8 +49,8 @@ type Skipped struct {
 	PublicKey validator.PublicKey
 }
 
-// History is a file, or an entry in a file, that looks like slashing protection (EIP-3076). It has
-// not been validated.
+// History is a file, or an entry in a file, that looks like a record of signatures, such as slashing
+// protection (EIP-3076). It has not been validated.
 type History struct {
 	// File is a path in the same form as Found.File.
 	File string
@@ -66,6 +66,12 @@ type Inventory struct {
 	Found     []Found   // Found is sorted by file name.
 	Skipped   []Skipped // Skipped is sorted by file name.
 	Histories []History
+
+	// These are the files of post-quantum keys: keystores, histories (EIP-8559), and the deposit
+	// CLI's files of requests. The last two may lie just outside the searched path.
+	PostQuantum   []FoundPostQuantum
+	LeafHistories []History
+	Registrations []History
 }
 
 // Find recognizes keys by their content, and locates their passwords. The path can be a folder, a
@@ -85,19 +91,11 @@ func Find(ctx context.Context, path string, progress func(done, total int)) (Inv
 	}
 	all := Inventory{Found: make([]Found, len(result.Keys)), Skipped: make([]Skipped, len(result.Others))}
 	for i, key := range result.Keys {
-		all.Found[i] = Found{
-			File:      key.Name,
-			PublicKey: key.PublicKey,
-			Share:     key.Share,
-			Disabled:  key.Disabled || key.NotLoaded != "",
-			key:       key,
-		}
-		if !key.Disabled {
-			all.Found[i].NotLoaded = key.NotLoaded
-		}
-		if passwords := slices.Concat(key.Configured, key.Nearby); len(passwords) > 0 {
-			all.Found[i].PasswordFile = passwords[0].Name
-		}
+		all.Found[i] = foundOf(key)
+	}
+	for _, key := range result.PostQuantum {
+		all.PostQuantum = append(all.PostQuantum,
+			FoundPostQuantum{File: key.Name, found: foundOf(key.Key), caches: key.Caches})
 	}
 	for i, other := range result.Others {
 		all.Skipped[i] = Skipped{
@@ -106,10 +104,34 @@ func Find(ctx context.Context, path string, progress func(done, total int)) (Inv
 			SecretsManager: other.Reason == finder.ReasonSecretsManager,
 		}
 	}
-	for _, source := range result.Histories {
-		all.Histories = append(all.Histories, History{File: source.Name, source: source})
-	}
+	all.Histories = historiesOf(result.Histories)
+	all.LeafHistories = historiesOf(result.LeafHistories)
+	all.Registrations = historiesOf(result.Registrations)
 	return all, nil
+}
+
+func foundOf(key *finder.Key) Found {
+	found := Found{
+		File:      key.Name,
+		PublicKey: key.PublicKey,
+		Share:     key.Share,
+		Disabled:  key.Disabled || key.NotLoaded != "",
+		key:       key,
+	}
+	if !key.Disabled {
+		found.NotLoaded = key.NotLoaded
+	}
+	if passwords := slices.Concat(key.Configured, key.Nearby); len(passwords) > 0 {
+		found.PasswordFile = passwords[0].Name
+	}
+	return found
+}
+
+func historiesOf(sources []finder.Source) (histories []History) {
+	for _, source := range sources {
+		histories = append(histories, History{File: source.Name, source: source})
+	}
+	return histories
 }
 
 // Search returns the keystores in a folder, and the files that it skipped. A skipped file is listed
@@ -120,8 +142,11 @@ func Search(dir string) ([]Found, []Skipped, error) {
 		return nil, nil, fmt.Errorf("search for keystores: %s is not a folder", dir)
 	}
 	all, err := Find(context.Background(), dir, nil)
-	for _, history := range all.Histories {
+	for _, history := range slices.Concat(all.Histories, all.LeafHistories, all.Registrations) {
 		all.Skipped = append(all.Skipped, Skipped{File: history.File, Reason: "not a keystore"})
+	}
+	for _, one := range all.PostQuantum {
+		all.Skipped = append(all.Skipped, Skipped{File: one.File, Reason: "post-quantum keystore", Unavailable: true})
 	}
 	slices.SortStableFunc(all.Skipped, func(a, b Skipped) int { return strings.Compare(a.File, b.File) })
 	return all.Found, slices.DeleteFunc(all.Skipped, func(s Skipped) bool {

@@ -18708,7 +18708,8 @@ type PQKey struct {
 	Requested bool `protobuf:"varint,12,opt,name=requested,proto3" json:"requested,omitempty"`
 	// The validator has another key now.
 	Replaced bool `protobuf:"varint,13,opt,name=replaced,proto3" json:"replaced,omitempty"`
-	// The ID of its validator's latest export, if that export has included this key.
+	// The ID of its validator's latest export, if that export has included this key. An import of
+	// this key clears it.
 	ExportId string `protobuf:"bytes,20,opt,name=export_id,json=exportId,proto3" json:"export_id,omitempty"`
 	// It grows with each erasure of the imported seed, and with each import after one. So it is odd
 	// while the seed is erased, and of two states the one with the higher number is the later.

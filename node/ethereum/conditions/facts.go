@@ -172,8 +172,12 @@ func (f Facts) listSecret(report reportFunc) {
 	if fsm.IsErased(k) {
 		report(erased, "")
 	}
-	if len(f.View.PQKeysToExport(k.GetPubkey())) > 0 {
+	pqKeys := f.View.PQKeysToExport(k.GetPubkey())
+	if len(pqKeys) > 0 {
 		report(postQuantum, "")
+	}
+	if slices.ContainsFunc(pqKeys, f.View.MayLackLeaves) {
+		report(leavesUnknown, "")
 	}
 	switch {
 	case !f.View.HadOwnSecret(k):

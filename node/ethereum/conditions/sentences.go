@@ -205,6 +205,10 @@ var sentences = [conditionCount]sentence{
 		code: "post-quantum", text: "the validator also has a post-quantum key, and cannot sign without it after Izar",
 		advice: "hand over its files too, which only keysteward 0.13.0 or later writes",
 	},
+	leavesUnknown: {
+		code: "leaves-unknown", text: "the validator's post-quantum key was exported, and may have used leaves since",
+		advice: "import that key too, with the history of its last signer",
+	},
 	copyUnconfirmed: {
 		code: "copy-unconfirmed", text: "the key counts as exported, but its stake is not withdrawn",
 		advice: "if the keystore from the key's latest export cannot be opened, nobody can sign for that stake again",

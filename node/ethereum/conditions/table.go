@@ -94,6 +94,7 @@ const (
 	copyUnconfirmed
 	exitAwaited
 	postQuantum
+	leavesUnknown
 	conditionCount
 )
 
@@ -150,6 +151,7 @@ var table = [conditionCount][operationCount]Decision{
 	copyUnconfirmed:      {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, flag},
 	exitAwaited:          {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, deny},
 	postQuantum:          {pass, pass, pass, pass, pass, pass, pass, warn, pass, pass, pass, pass},
+	leavesUnknown:        {pass, pass, pass, pass, pass, pass, pass, pass, warn, pass, pass, pass},
 }
 
 // NeedsIncoming reports whether the operation depends on the beacon chain's queues of deposits and

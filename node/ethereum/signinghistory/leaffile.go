@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/keysteward/keysteward/node/ethereum/leanxmss"
 )
@@ -146,3 +147,11 @@ func (f *LeafFile) MarshalJSON() ([]byte, error) {
 
 // Encode returns the file as indented JSON with a final newline.
 func (f *LeafFile) Encode() ([]byte, error) { return encode(f) }
+
+// Merge adds what another history says about the same key.
+func (k *LeafKey) Merge(other LeafKey) {
+	var signed Key
+	signed.merge(Key{Block: k.Block, Attestation: k.Attestation})
+	signed.merge(Key{Block: other.Block, Attestation: other.Attestation})
+	k.Used, k.Block, k.Attestation = slices.Concat(k.Used, other.Used).Merged(), signed.Block, signed.Attestation
+}

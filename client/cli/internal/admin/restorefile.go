@@ -244,6 +244,9 @@ func discardedSecrets(r wire.RestoredBackup) (secrets []string) {
 			secrets = append(secrets, "imported key "+kit.OneLine(pubkey))
 		}
 	}
+	for _, pubkey := range listOf(r.DiscardedAccountSeeds) {
+		secrets = append(secrets, "the imported post-quantum key of key "+kit.OneLine(pubkey))
+	}
 	return secrets
 }
 

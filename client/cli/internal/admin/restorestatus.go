@@ -84,6 +84,9 @@ func restoredKeyNotes(g *kit.Grid, r wire.Restore) {
 	for _, pubkey := range r.DiscardedImports {
 		g.Note("discarded: the import of key %s", pubkey)
 	}
+	for _, pubkey := range r.DiscardedAccountSeeds {
+		g.Note("discarded: the post-quantum key of key %s; import it again, with its newest history", pubkey)
+	}
 	for _, pubkey := range r.ErasedKeys {
 		g.Note("%s", staysErased(pubkey))
 	}

@@ -37,7 +37,8 @@ var notErased = []string{
 }
 
 const eraseHelp = `Erase the secrets of imported keys from the cluster. The public key, its signing history and
-its events are kept.
+its events are kept. Imported post-quantum keys are erased too, even if the validator's BLS
+key is derived from the mnemonic.
 
 Use this command when the cluster must no longer hold a secret. Each key must be exported,
 or be retired with its stake withdrawn. A key is refused while its exit is pending.

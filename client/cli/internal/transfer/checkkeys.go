@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,6 +35,9 @@ Keystores and passwords are found as by keysteward keys import. Nothing is writt
 server is needed. The command fails if there is no keystore, or if anything that looks
 like a key cannot be opened. Several keystores of one key count once.
 
+A post-quantum keystore (ERC-8519) must also have its caches and its history (EIP-8559).
+--keys counts such keys only in a folder without BLS keys.
+
 With --every, the command repeats the check until it is interrupted (exit code
 0), and fails if a keystore cannot be opened or the keys have changed. It can
 stand in for a validator when you test pods.`,
@@ -63,9 +67,7 @@ func (f *checkFlags) run(cmd *cobra.Command, dir string) error {
 	if err != nil {
 		return err
 	}
-	report := fmt.Appendf(nil, "%s\n%s in %s can be opened\n",
-		strings.Join(first, "\n"), format.Plural(len(first), "keystore"), dir)
-	if err := kit.PrintDocument(cmd, report, kit.Fields{"keys": first}); err != nil {
+	if err := first.print(cmd, dir); err != nil {
 		return err
 	}
 	for f.every > 0 {
@@ -82,50 +84,68 @@ func (f *checkFlags) run(cmd *cobra.Command, dir string) error {
 		if err != nil {
 			return err
 		}
-		if !slices.Equal(first, now) {
+		if !slices.Equal(first.all(), now.all()) {
 			return fmt.Errorf("the keys in %s changed: %s before, now %s",
-				dir, format.Plural(len(first), "key"), format.Plural(len(now), "key"))
+				dir, format.Plural(len(first.all()), "key"), format.Plural(len(now.all()), "key"))
 		}
 	}
 	return nil
 }
 
-// open returns the sorted public keys of all keystores.
-func (f *checkFlags) open(ctx context.Context, dir string, warnings io.Writer) ([]string, error) {
-	rows, err := f.rows(ctx, dir, warnings)
-	if err != nil {
-		return nil, err
+// checkedKeys has the sorted public keys of a folder.
+type checkedKeys struct{ bls, postQuantum []string }
+
+func (c checkedKeys) all() []string { return slices.Concat(c.bls, c.postQuantum) }
+
+func (c checkedKeys) print(cmd *cobra.Command, dir string) error {
+	report := fmt.Appendf(nil, "%s\n%s in %s can be opened\n",
+		strings.Join(c.all(), "\n"), format.Plural(len(c.all()), "keystore"), dir)
+	fields := kit.Fields{"keys": append([]string{}, c.bls...)}
+	if len(c.postQuantum) > 0 {
+		fields["postQuantumKeys"] = c.postQuantum
 	}
-	var keys []string
-	var failures []error
+	return kit.PrintDocument(cmd, report, fields)
+}
+
+// open returns the public keys of all keystores.
+func (f *checkFlags) open(ctx context.Context, dir string, warnings io.Writer) (keys checkedKeys, _ error) {
+	files, err := keystore.Find(ctx, dir, nil)
+	if err != nil {
+		return keys, err
+	}
+	keys.postQuantum, err = checkPQFolder(ctx, &files, f.password)
+	if err != nil {
+		return keys, err
+	}
+	rows, err := f.rows(ctx, files, warnings)
+	if err != nil {
+		return keys, err
+	}
+	var failed failures
 	for _, row := range rows {
 		switch row.Result {
 		case resultWouldImport:
-			keys = append(keys, row.Pubkey)
+			keys.bls = append(keys.bls, row.Pubkey)
 		case ResultRefused:
-			failures = append(failures, fmt.Errorf("%s: %s", row.File, row.Reason))
+			failed.add(row.File, errors.New(row.Reason))
 		}
 	}
-	slices.Sort(keys)
-	switch {
-	case len(failures) > 0:
-		return nil, errors.Join(failures...)
-	case len(keys) == 0:
-		return nil, errNoKeystore(dir)
-	case f.keys > 0 && len(keys) != f.keys:
-		return nil, fmt.Errorf("%s in %s, expected %d", format.Plural(len(keys), "key"), dir, f.keys)
+	slices.Sort(keys.bls)
+	switch n := cmp.Or(len(keys.bls), len(keys.postQuantum)); {
+	case len(failed) > 0:
+		return keys, errors.Join(failed...)
+	case n == 0:
+		return keys, errNoKeystore(dir)
+	case f.keys > 0 && n != f.keys:
+		return keys, fmt.Errorf("%s in %s, expected %d", format.Plural(n, "key"), dir, f.keys)
 	}
 	return keys, nil
 }
 
-// rows decrypts the keystores in dir, and returns one result for each key or file, in the form of
-// an import report. It also decrypts the key shares of distributed validators, although an import
-// would refuse them.
-func (f *checkFlags) rows(ctx context.Context, dir string, warnings io.Writer) ([]importRow, error) {
-	files, err := keystore.Find(ctx, dir, nil)
-	if err != nil {
-		return nil, err
-	}
+// rows decrypts the BLS keystores, and returns one result for each key or file, in the form of an
+// import report. It also decrypts the key shares of distributed validators, although an import would
+// refuse them.
+func (f *checkFlags) rows(ctx context.Context, files keystore.Inventory, warnings io.Writer) ([]importRow, error) {
 	for _, one := range files.Found {
 		if one.Share {
 			fmt.Fprintf(warnings, "warning: %s: %s\n", kit.OneLine(one.File), ReasonShare)

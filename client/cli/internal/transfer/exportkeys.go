@@ -18,6 +18,7 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/pauses"
 	"github.com/keysteward/keysteward/client/internal/interchange"
 	"github.com/keysteward/keysteward/client/keystore"
+	"github.com/keysteward/keysteward/node/ethereum/leanxmss"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/format"
 )
@@ -26,12 +27,13 @@ type exportKeysFlags struct {
 	kit.Connection
 
 	out, layout, kdf, passwordFile string
-	yes, force, again              bool
+	yes, force, again, blsOnly     bool
 	conditions                     keycheck.Result
 }
 
 const exportKeysHelp = `Move keys out of the cluster: retire them here, and write their keystores (EIP-2335),
-passwords and slashing protection (EIP-3076) to a folder.
+passwords and slashing protection (EIP-3076) to a folder. Its subfolder post-quantum gets
+the post-quantum keystores (ERC-8519), with caches, histories (EIP-8559) and registrations.
 
 Use this command to run validators with another signer. To bring a key back, use
 keysteward keys import.
@@ -75,6 +77,8 @@ func ExportCommand(a *kit.App) *cobra.Command {
 	flags.BoolVar(&f.force, "force", false, "take keys from pods that use the remote signer")
 	flags.BoolVar(&f.again, "again", false,
 		"confirm that the keystores of an earlier export of these keys are destroyed")
+	flags.BoolVar(&f.blsOnly, "bls-only", false,
+		"leave out the post-quantum keys, without which the validators cannot sign after Izar")
 	kit.Complete(cmd, "layout", keyfolder.LayoutNames()...)
 	kit.Complete(cmd, "kdf", string(keystore.PBKDF2), string(keystore.Scrypt))
 	_ = cmd.MarkFlagDirname("out")
@@ -185,18 +189,11 @@ func (f *exportKeysFlags) export(
 		return err
 	}
 	ctx := cmd.Context()
-	set, err := c.ExportKeys(ctx, keys, client.ExportOptions{ID: folder.PodUID, Force: f.force, Again: f.again})
-	refusals := []string{client.TypeKeyInUse, client.TypeWrongState, client.TypeNotFound, client.TypeNoKeystores}
-	if slices.ContainsFunc(refusals, func(refusal string) bool { return client.IsType(err, refusal) }) {
-		folder.Undo()
-		return fmt.Errorf("%w; nothing was exported", err)
-	}
+	pq := &pqExport{out: f.out, settings: settings, random: a.Random}
+	defer pq.removeDownloads()
+	set, err := f.retire(cmd, a, c, folder, pq, keys)
 	if err != nil {
-		return fmt.Errorf(
-			"%w; the keys may be retired already: keep the folder %s, which is needed to repeat the command",
-			err,
-			f.out,
-		)
+		return err
 	}
 	defer set.Zero()
 	// A pause can have begun while the command waited for the confirmation.
@@ -206,6 +203,9 @@ func (f *exportKeysFlags) export(
 	history, err := encodedHistory(ctx, c, keys, folder.PodUID)
 	if err == nil {
 		err = f.write(cmd, a, settings, set, history)
+	}
+	if err == nil {
+		err = f.writePostQuantum(cmd, a, pq, set.PostQuantum)
 	}
 	if err != nil {
 		return fmt.Errorf(
@@ -217,7 +217,58 @@ func (f *exportKeysFlags) export(
 	if history != nil {
 		result["slashingProtection"] = filepath.Join(f.out, HistoryFileName(settings.Layout))
 	}
+	if len(pq.keys) > 0 {
+		result["postQuantumKeys"] = kit.Each(pq.keys, func(key leanxmss.Key) string { return key.PublicKey.String() })
+	}
 	kit.SetResult(cmd, result)
+	return nil
+}
+
+// retire gets the secrets of the keys. The caller zeroes them.
+func (f *exportKeysFlags) retire(
+	cmd *cobra.Command, a *kit.App, c *client.Client, folder *keyfolder.Claimed, pq *pqExport, keys []validator.PublicKey,
+) (set *client.KeySet, err error) {
+	if !f.blsOnly {
+		m := a.Meter(cmd.ErrOrStderr(), f.Quiet)
+		err = pq.download(cmd.Context(), c, keys, m)
+		m.Close()
+	}
+	isRefused := err != nil
+	if err == nil {
+		set, err = c.ExportKeys(cmd.Context(), keys,
+			client.ExportOptions{ID: folder.PodUID, Force: f.force, Again: f.again, PostQuantumKeys: pq.keys})
+	}
+	refusals := []string{client.TypeKeyInUse, client.TypeWrongState, client.TypeNotFound, client.TypeNoKeystores}
+	if isRefused || slices.ContainsFunc(refusals, func(refusal string) bool { return client.IsType(err, refusal) }) {
+		pq.removeDownloads()
+		folder.Undo()
+		return nil, fmt.Errorf("%w; nothing was exported", err)
+	}
+	if err != nil {
+		return nil, fmt.Errorf(
+			"%w; the keys may be retired already: keep the folder %s, which is needed to repeat the command", err, f.out)
+	}
+	return set, nil
+}
+
+func (f *exportKeysFlags) writePostQuantum(cmd *cobra.Command, a *kit.App, pq *pqExport, keys []client.MovedPQKey) error {
+	if len(keys) == 0 {
+		return nil
+	}
+	m := a.Meter(cmd.ErrOrStderr(), f.Quiet)
+	err := pq.write(cmd.Context(), keys, m)
+	m.Close()
+	if err != nil {
+		return err
+	}
+	if f.again {
+		kit.Warn(cmd, "the histories lack the leaves that the earlier export's post-quantum keys have used: "+
+			"if those ever signed, use their last signer's histories too")
+	}
+	if !f.Quiet {
+		fmt.Fprintf(cmd.OutOrStdout(), "%s written to %s: never let one sign without its signing_protection file\n",
+			format.Plural(len(keys), "post-quantum key"), filepath.Join(f.out, PQFolder))
+	}
 	return nil
 }
 

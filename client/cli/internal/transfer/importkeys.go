@@ -19,6 +19,7 @@ type importFlags struct {
 	protection   string
 	pool         string
 	dryRun       bool
+	blsOnly      bool
 }
 
 const importHelp = `Import keys of existing validators. PATH is the folder of a validator client or signer, a
@@ -39,6 +40,10 @@ old validators. The report names validators that signed in the file's last 256
 epochs, but are neither in the import nor in the cluster. These validators do
 not affect the exit code, but you must find their keys before you wipe the old
 machine.
+
+Post-quantum keystores (ERC-8519) need their caches and their history (EIP-8559). The
+deposit CLI's registration file, or the chain, says which validator each belongs to. If one
+of them cannot be imported, nothing is.
 
 Imported keys are in quarantine: their old validators may still sign, and a key that signs
 in two places is slashed. Stop those validators permanently, delete their keystores, and
@@ -63,6 +68,7 @@ func ImportCommand(a *kit.App) *cobra.Command {
 	cmd.Flags().StringVar(&f.protection, "slashing-protection", "",
 		"slashing protection file of the old validators (default: all such files in the folder)")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "decrypt and compare without importing")
+	cmd.Flags().BoolVar(&f.blsOnly, "bls-only", false, "leave out the post-quantum keystores")
 	kit.AddPoolFlag(cmd, &f.pool,
 		"pool that gets the keys (default: the pool \"default\"; "+
 			"a key that was in the cluster before returns to its former pool)")
@@ -88,11 +94,12 @@ func (f *importFlags) run(cmd *cobra.Command, a *kit.App, path string) (err erro
 	if err != nil {
 		return err
 	}
+	f.sortPQFiles(ctx, &files)
 	r.histories, err = f.readHistories(&files)
 	if err != nil {
 		return err
 	}
-	if len(files.Found)+len(files.Skipped) == 0 {
+	if len(files.Found)+len(files.Skipped)+len(files.PostQuantum) == 0 {
 		return errNoKeystore(path)
 	}
 	r.client, err = f.Open(cmd, a)
@@ -110,9 +117,30 @@ func (f *importFlags) run(cmd *cobra.Command, a *kit.App, path string) (err erro
 	if err := r.checkChain(ctx); err != nil {
 		return err
 	}
+	return r.importAndReport(cmd, path, files)
+}
+
+func (r *importRun) importAndReport(cmd *cobra.Command, path string, files keystore.Inventory) error {
+	ctx, f := cmd.Context(), r.flags
+	pq := &pqImport{client: r.client, meter: r.meter}
+	err := pq.check(ctx, &files, r.password)
+	defer pq.zero()
+	if err != nil {
+		return err
+	}
 	err = r.importAll(ctx, files)
+	if err == nil && !f.dryRun {
+		err = pq.store(ctx)
+	}
+	if err != nil {
+		pq.markInterrupted()
+	}
 	r.meter.Close()
+	for _, text := range pq.warnings {
+		kit.Warn(cmd, text)
+	}
 	report := newImportReport(r.rows, r.histories.files)
+	report.PostQuantumKeys = pq.rows
 	if err == nil {
 		report.LeftBehind = r.leftBehind()
 	}
@@ -125,7 +153,7 @@ func (f *importFlags) run(cmd *cobra.Command, a *kit.App, path string) (err erro
 			"warning: the cluster already had %s in a pool other than %s: see keysteward keys move\n",
 			format.Plural(n, "key"), f.pool)
 	}
-	return errors.Join(printErr, err, r.historyFailure(), r.refusal(path))
+	return errors.Join(printErr, err, r.historyFailure(), r.refusal(path, len(pq.keys)))
 }
 
 // inOtherPools counts the keys of this import that already belong to a pool other than the given

@@ -63,6 +63,8 @@ type ImportReport struct {
 	// LeftBehind lists the validators that signed recently, but are neither in the import nor in
 	// use in the cluster.
 	LeftBehind []leftBehind `json:"leftBehind,omitempty"`
+	// PostQuantumKeys are not part of Keys and Counts.
+	PostQuantumKeys []pqImportRow `json:"postQuantumKeys,omitempty"`
 }
 
 func newImportReport(rows []importRow, protection []ImportedProtection) ImportReport {
@@ -103,6 +105,7 @@ func (r ImportReport) table(g *kit.Grid) {
 	for _, file := range r.SlashingProtection {
 		file.notes(g)
 	}
+	r.postQuantumTable(g)
 	r.warnings(g)
 	r.warnOfKeysElsewhere(g)
 }

@@ -283,7 +283,7 @@ func (r *importRows) markNotLoaded() {
 }
 
 // refusal returns an error if a file or key was rejected, or if no key was found.
-func (r *importRows) refusal(path string) error {
+func (r *importRows) refusal(path string, postQuantumKeys int) error {
 	n := 0
 	for _, row := range r.rows {
 		if row.Result == ResultRefused || row.Result == resultRetired {
@@ -293,6 +293,7 @@ func (r *importRows) refusal(path string) error {
 	switch {
 	case n > 0:
 		return fmt.Errorf("%d of %d rejected", n, len(r.rows))
+	case postQuantumKeys > 0:
 	case !slices.ContainsFunc(r.rows, func(row importRow) bool { return row.Result != resultSkipped }):
 		return errNoKeystore(path)
 	}

@@ -27,6 +27,10 @@ func (d *document) recognizeEncrypted(o object, password any) {
 		d.addOther(d.nextEntryName(), Harmless, reason)
 		return
 	}
+	if o.text("version") == "5" && o.has("scheme") {
+		d.Keys = append(d.Keys, &Key{Source: d.source(o), Configured: d.inline(password), Format: PostQuantum})
+		return
+	}
 	if o.text("version") != "4" {
 		d.addOther(d.nextEntryName(), Damaged, "unsupported keystore: expected version 4 (EIP-2335)")
 		return

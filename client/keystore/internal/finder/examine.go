@@ -156,6 +156,10 @@ func (f *finder) examineText(one file, rest io.Reader, head []byte) {
 		f.Histories = append(f.Histories, one.Source)
 		return
 	}
+	if isRegistration(base, folded) {
+		f.Registrations = append(f.Registrations, one.Source)
+		return
+	}
 	large := len(head) == headSize
 	isText := !isBinary(folded) && !containsAny(head, zeroPadding)
 	if large && isText && !runtimeName.MatchString(base) {

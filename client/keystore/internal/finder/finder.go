@@ -45,6 +45,8 @@ const (
 	Wallet
 	// Raw is an unencrypted key in hexadecimal.
 	Raw
+	// PostQuantum is an ERC-8519 keystore. It is in Result.PostQuantum, and not in Result.Keys.
+	PostQuantum
 )
 
 // Key is the source of one secret key, or of all keys of a wallet.
@@ -96,6 +98,12 @@ type Result struct {
 	Keys      []*Key
 	Histories []Source
 	Others    []Other
+
+	// These are the files of post-quantum keys: keystores, histories (EIP-8559), and the deposit
+	// CLI's files of requests.
+	PostQuantum   []PostQuantumKey
+	LeafHistories []Source
+	Registrations []Source
 }
 
 // finder is the state of one search for keystores and their passwords.
@@ -163,6 +171,7 @@ func (f *finder) find(ctx context.Context, path string, progress func(done, tota
 	f.refuseUnread()
 	slices.SortStableFunc(f.Keys, func(a, b *Key) int { return strings.Compare(a.Name, b.Name) })
 	slices.SortStableFunc(f.Others, func(a, b Other) int { return strings.Compare(a.Name, b.Name) })
+	f.separatePostQuantum()
 	return f.Result, nil
 }
 
