@@ -178,6 +178,12 @@ func TestPQProblemsAreOneItemForEachPoolAndLeaveItsHealth(t *testing.T) {
 		h.requireHealth("pool=a", health.State, codes...)
 		require.Empty(h, h.overview().Validators.Concern)
 		h.requireAttention("", h.ofPool("b"))
+
+		h.forkScheduler()(time.Now().Add(oneDay))
+		require.Contains(h, h.itemOf("pq-other-owner", "a").Action, "exit these validators before Izar")
+		for _, it := range h.overview().Attention.Items {
+			require.NotContains(h, it.Action, "--replace", it.Code)
+		}
 	})
 }
 

@@ -5,11 +5,8 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
+	"github.com/keysteward/keysteward/node/ethereum/pq"
 )
-
-// registrationGap is how many epochs before Izar the registration of post-quantum keys is assumed
-// to close. EIP-8588 has no time yet, and the chain's configuration has no key for it.
-const registrationGap = 1000
 
 // PQForks returns the dates of Heze and Izar.
 func (f *Facts) PQForks() wire.PQForks { return pqForksOf(f.Outlook, f.Epoch) }
@@ -29,7 +26,7 @@ func pqForksOf(o watcher.Outlook, epoch time.Duration) wire.PQForks {
 		IzarAt: latestDate(o, Izar, watcher.Fork{}).At,
 	}
 	if !forks.IzarAt.IsZero() {
-		forks.ClosesAt = forks.IzarAt.Add(-registrationGap * epoch)
+		forks.ClosesAt = forks.IzarAt.Add(-pq.RegistrationGap * epoch)
 	}
 	return forks
 }

@@ -18,6 +18,9 @@ const (
 	PhaseUnknown
 )
 
+// RegistrationGap is how many epochs before Izar registration is assumed to close.
+const RegistrationGap = overdueEpochs
+
 // These are distances from the Izar fork, in epochs.
 const (
 	lateEpochs    = overdueEpochs + 32

@@ -3,6 +3,7 @@ package checks
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/overview/facts"
@@ -77,9 +78,8 @@ func pqProblemItems(f *facts.Facts) (items []Item) {
 				Text:   withReason(nameAffected(affected), affected.Status.ProblemText()),
 				Action: strings.ToUpper(p.problem.Action[:1]) + p.problem.Action[1:] + ".",
 			}
-			if isClosed && p.problem != pq.KeyMissing && p.problem != pq.TargetRetired {
-				it.Action = "Registration is assumed to have closed on " + closes.Format(ForkTimeLayout) +
-					", so tell the owner. Only if it is still open: " + p.problem.Action + "."
+			if isClosed {
+				it.Action = actionAfterClosing(p.problem, it.Action, closes)
 			}
 			text := withReason(nameAffected(affected), p.problem.Text)
 			brief := Brief{Text: text, Action: it.Action, Command: it.Command}
@@ -88,6 +88,23 @@ func pqProblemItems(f *facts.Facts) (items []Item) {
 		}
 	}
 	return items
+}
+
+// actionAfterClosing advises no replacement, which could leave the validator without any request.
+func actionAfterClosing(problem *pq.Problem, usual string, closed time.Time) string {
+	tooLate := "Registration is assumed to have closed on " + closed.Format(ForkTimeLayout) + ". "
+	switch problem {
+	case pq.KeyMissing:
+		return usual
+	case pq.RequestIgnored:
+		return tooLate + "If it is still open: " + problem.Action + "."
+	case pq.TargetRetired:
+		return "Bring the target back with keysteward keys unretire, if it runs nowhere else."
+	case pq.OtherOwner:
+		return tooLate + "If keys were moved by mistake, move them back. Otherwise ask the owner, and if she " +
+			"does not want this, exit these validators before Izar: their stake then goes to her own address."
+	}
+	return tooLate + "Replace no request now. Keep the validators running, and tell the owner."
 }
 
 func nameAffected(a pq.Affected) string {
