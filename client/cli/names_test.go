@@ -49,6 +49,7 @@ var nameUses = map[string][]string{
 		"keys move NAME --pool default", "keys retire NAME --reason x --force",
 	},
 	"deposits list": {"get deposits NAME", "deposits show NAME"},
+	"pq list":       {"keys show NAME"},
 	"pools list": {
 		"get pools NAME", "pools get NAME", "keys list --pool NAME", "pause --pool NAME --reason x",
 		"resume --pool NAME",
