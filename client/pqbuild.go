@@ -17,8 +17,8 @@ import (
 
 const (
 	pathPQSeeds = "/v1/pq/seeds"
-	// keySearchWait is how long the leader may search the chain for used keys, and treeCheckWait how
-	// long it may take to check a key.
+	// keySearchWait is how long the leader may search the chain for used keys, and treeCheckWait
+	// how long it may take to check a key.
 	keySearchWait = 4 * time.Minute
 	treeCheckWait = 90 * time.Second
 )
@@ -50,9 +50,9 @@ func (c *Client) postPQSeeds(ctx context.Context, request wire.PQSeedRequest, qu
 	return answer, err
 }
 
-// AccountSeed gives a validator its post-quantum key, and returns the key's secret, which the caller
-// zeroes. The key has 2^logLeaves leaves, or the full size for 0. Each call is audited as a grave
-// change, and is safe to repeat.
+// AccountSeed gives a validator its post-quantum key, and returns the key's secret, which the
+// caller zeroes. The key has 2^logLeaves leaves, or the full size for 0. Each call is audited as a
+// grave change, and is safe to repeat.
 func (c *Client) AccountSeed(
 	ctx context.Context, chainID int64, logLeaves int, v wire.PQAccount,
 ) (*leanxmss.AccountSeed, wire.PQKeyChoice, error) {

@@ -113,7 +113,8 @@ func (b *buildBench) parameterOf(generation uint64) leanxmss.Parameter {
 
 func (b *buildBench) build(seed *leanxmss.AccountSeed) *leanxmss.Built {
 	b.Helper()
-	built, err := leanxmss.Build(b.Context(), seed, leanxmss.Size{XMSS: builtHeight, VRF: builtHeight}, leanxmss.Options{})
+	size := leanxmss.Size{XMSS: builtHeight, VRF: builtHeight}
+	built, err := leanxmss.Build(b.Context(), seed, size, leanxmss.Options{})
 	require.NoError(b, err)
 	return built
 }
@@ -236,7 +237,8 @@ func TestBanOnKeystoresKeepsAccountSeedsFromOwners(t *testing.T) {
 	for _, pool := range []string{"a", "b"} {
 		b.admin(http.MethodPut, "/v1/pools/"+pool, external+"}", http.StatusOK)
 	}
-	b.admin(http.MethodPost, "/v1/keys/move", `{"pool":"a","pubkeys":["`+httpserver.Hex(b.own)+`"]}`, http.StatusNoContent)
+	move := `{"pool":"a","pubkeys":["` + httpserver.Hex(b.own) + `"]}`
+	b.admin(http.MethodPost, "/v1/keys/move", move, http.StatusNoContent)
 	owner := b.ofPool("a")
 	requireProblem(t, b.askSeed("", b.ofPool("b")), http.StatusNotFound, problem.NotFound, "")
 	require.Equal(t, http.StatusOK, b.askSeed("", owner).Code)
@@ -271,7 +273,8 @@ func TestTreesAreStoredOnlyIfTheSeedGivesThem(t *testing.T) {
 	require.Equal(t, http.StatusNoContent, b.putTrees(b.own, good.Key, nil).Code)
 	proof := (*leanxmss.Signature)(b.row().GetTrees().GetProof())
 	require.Zero(t, proof.Leaf())
-	require.True(t, good.Key.PublicKey.Verify(good.Key.PublicKey.PossessionMessage(apitest.ChainID, [48]byte(b.own)), proof))
+	message := good.Key.PublicKey.PossessionMessage(apitest.ChainID, [48]byte(b.own))
+	require.True(t, good.Key.PublicKey.Verify(message, proof))
 	require.Equal(t, good.Key.PublicKey.String(), b.choice("?dryRun=true").PublicKey)
 
 	// A second root would be a second message at the proof's leaf.

@@ -164,7 +164,8 @@ func (s *Service) refuseOtherSize(ctx context.Context, g *generationChoice) erro
 		}
 		if size != pq.SizeOf(g.key) && slices.ContainsFunc(keys, g.isOnChain) {
 			g.key = nil
-			g.obstacle = fmt.Sprintf("its key on the chain has another size: build it with --leaves %d", uint64(1)<<height)
+			g.obstacle = fmt.Sprintf("its key on the chain has another size: build it with --leaves %d",
+				uint64(1)<<height)
 			return nil
 		}
 	}

@@ -22,8 +22,8 @@ const (
 	// treeTurnTimeout limits the wait for the checks of other keys, and treeCheckTimeout a check.
 	treeTurnTimeout  = 20 * time.Second
 	treeCheckTimeout = time.Minute
-	// treeSamples is the number of parts of each full tree that the leader computes again. Each takes
-	// up to a second.
+	// treeSamples is the number of parts of each full tree that the leader computes again. Each
+	// takes up to a second.
 	treeSamples = 3
 )
 

@@ -8,7 +8,7 @@ import (
 )
 
 // lowerPriority makes this process yield to all others. On Linux each thread has a priority of its
-// own, and inherits it from the thread that creates it. So the threads are listed until none is new.
+// own, and inherits it from the thread that creates it. So they are listed until none is new.
 func lowerPriority() error {
 	const lowest = 19
 	lowered := make(map[int]bool)

@@ -29,6 +29,7 @@ func TestEveryThreadOfABuilderHasTheLowestPriority(t *testing.T) {
 		stat, err := os.ReadFile(name)
 		require.NoError(t, err)
 		const niceAfterName = 16
-		require.Equal(t, "19", strings.Fields(string(stat[strings.LastIndex(string(stat), ")")+1:]))[niceAfterName], name)
+		_, afterName, _ := strings.Cut(string(stat), ") ")
+		require.Equal(t, "19", strings.Fields(afterName)[niceAfterName], name)
 	}
 }

@@ -71,7 +71,7 @@ func (r *buildRun) settle(ctx context.Context) error {
 }
 
 // uploadLost uploads those of a key's caches that no member has. It returns false if the folder
-// lacks one, or has a damaged one. The cluster knows their hashes, so the folder need not be trusted.
+// lacks one, or has a damaged one. The cluster has their hashes, so the folder needs no trust.
 func (r *buildRun) uploadLost(ctx context.Context, task *buildTask, caches []wire.PQCache) (bool, error) {
 	for _, missing := range caches {
 		tree, isKnown := missing.Tree.Tree()

@@ -72,7 +72,7 @@ func (f buildFolder) read(key leanxmss.Key, tree leanxmss.Tree, hash string) (*l
 		return nil, err
 	}
 	if sum := sha256.Sum256(cache.Bytes()); "0x"+hex.EncodeToString(sum[:]) != hash {
-		return nil, fmt.Errorf("%s: %w: it differs from the cache that the cluster has checked", name, leanxmss.ErrCache)
+		return nil, fmt.Errorf("%s: %w: it differs from the one that the cluster checked", name, leanxmss.ErrCache)
 	}
 	return cache, nil
 }
