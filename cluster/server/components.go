@@ -38,6 +38,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/keys"
 	"github.com/keysteward/keysteward/node/ethereum/pq"
 	"github.com/keysteward/keysteward/node/ethereum/pqcache"
+	"github.com/keysteward/keysteward/node/ethereum/pqchain"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/kubernetes"
@@ -81,6 +82,8 @@ type components struct {
 	beacon *beacon.Controller
 	// dutyWatcher is nil without --beacon-api, or if the genesis time of the chain is unknown.
 	dutyWatcher *watcher.Watcher
+	// pqChain is nil without --execution-rpc and without --beacon-api.
+	pqChain *pqchain.Controller
 	// genesis watches the genesis time of a custom network. It is nil without --beacon-api, and on
 	// a public network.
 	genesis *beacon.Genesis
@@ -225,6 +228,7 @@ func (o *options) addServices(
 	depositConfig.PQPhase = func() pq.Phase { return c.pqPhase(chain) }
 	depositConfig.CheckForks = c.checkForks
 	depositConfig.Izar = o.deposits.izarHold(depositConfig, c.schedulesIzar)
+	depositConfig.ReadPQLogs = c.readPQLogs
 	c.depositSettings = depositConfig.DepositSettings()
 	c.deposits, err = deposits.New(depositConfig, seeds)
 	if err != nil {
@@ -264,6 +268,9 @@ func (o *options) addServices(
 	if err := o.addWatcher(c, chain); err != nil {
 		return err
 	}
+	if err := o.addPQChain(c, depositConfig); err != nil {
+		return err
+	}
 	c.freshness = node.NewFreshness(c.node)
 	if err := o.addCaches(c); err != nil {
 		return err
@@ -292,6 +299,9 @@ func (o *options) addAPI(
 	}
 	cfg.Validators.Sealer = seeds
 	cfg.Validators.PQ.Caches = c.caches
+	if c.pqChain != nil {
+		cfg.Validators.PQ.Chain = c.pqChain
+	}
 	cfg.Validators.Chain = chain
 	cfg.Operation.DepositEvents = depositEvents
 	cfg.Validators.Stakes = c.deposits.StakePlanner()

@@ -64,6 +64,7 @@ type depositOptions struct {
 	spareKeys              int
 	onOff                  string
 	beforeIzar             bool
+	pqContract             string
 }
 
 func (o *depositOptions) bind(all *pflag.FlagSet) {
@@ -129,6 +130,9 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 	f.BoolVar(&o.beforeIzar, flagBeforeIzar, false,
 		"pay for new validators and top-ups on mainnet, and on a public network that schedules the Izar fork; "+
 			"a deposit that is still queued at that fork is at best refunded")
+	f.StringVar(&o.pqContract, flagPQContract, "",
+		"address of the contract that registers post-quantum keys (EIP-8483), 0x…, for as long as the execution "+
+			"client names none; take it from the EIP, because requests to any other address have no effect")
 	all.AddFlagSet(f)
 }
 
@@ -186,7 +190,10 @@ func (o *depositOptions) configWith(hasBeacon bool, open keystoreOpener) (deposi
 	if o.maxFeeGwei == 0 || o.maxFeeGwei > maxFeeGwei {
 		return cfg, fmt.Errorf("--max-fee-gwei %d: expected 1 to %d", o.maxFeeGwei, maxFeeGwei)
 	}
-	var err error
+	_, err := o.parsePQContract()
+	if err != nil {
+		return cfg, err
+	}
 	cfg.Network, err = o.resolveNetwork()
 	if err != nil {
 		return cfg, err

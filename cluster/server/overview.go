@@ -104,6 +104,9 @@ func (c *components) ownReport(version string) facts.Report {
 	}
 	r.SeedUse = c.deposits.SeedUse()
 	c.reportBeacon(&r)
+	if c.pqChain != nil {
+		r.PQChainProblem, r.PQChainProblemSince = c.pqChain.Problem()
+	}
 	for _, refused := range c.refusedExits.Recent(c.node.View(), time.Now()) {
 		r.RefusedExits = append(r.RefusedExits, facts.RefusedExit(refused))
 	}

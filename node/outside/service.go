@@ -14,6 +14,7 @@ package outside
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -78,11 +79,14 @@ type Request struct {
 	// URL's query.
 	Path string
 	Body []byte
+	// Accept is the value of that header. If it is empty, the request asks for JSON.
+	Accept string
 }
 
 // Answer is a response with status 200.
 type Answer struct {
-	Body io.Reader
+	Body        io.Reader
+	ContentType string
 	// Secrets are the credentials of the request. They must be removed from any text that is taken
 	// from Body.
 	Secrets Secrets
@@ -106,7 +110,8 @@ func (s *Service) Call(ctx context.Context, client *http.Client, q Request, read
 	}
 	defer func() { _ = response.Body.Close() }()
 	if response.StatusCode == http.StatusOK {
-		err = secrets.Hide(read(Answer{Body: response.Body, Secrets: secrets}))
+		answer := Answer{Body: response.Body, ContentType: response.Header.Get("Content-Type"), Secrets: secrets}
+		err = secrets.Hide(read(answer))
 	} else {
 		// A read error is ignored, because the status is the error to report.
 		body, _ := io.ReadAll(io.LimitReader(response.Body, maxRefusal))
@@ -128,7 +133,7 @@ func (s *Service) send(ctx context.Context, client http.Client, q Request, heade
 	if err != nil {
 		return nil, err
 	}
-	request.Header.Set("Accept", "application/json")
+	request.Header.Set("Accept", cmp.Or(q.Accept, "application/json"))
 	if q.Body != nil {
 		request.Header.Set("Content-Type", "application/json")
 	}

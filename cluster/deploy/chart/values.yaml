@@ -174,6 +174,9 @@ deposits:
   # Pay for new validators and top-ups on mainnet, and on a public network that schedules the Izar
   # fork. A deposit that is still queued at that fork is at best refunded.
   beforeIzar: false
+  # Address of the contract that registers post-quantum keys (EIP-8483), in quotes. It is needed only
+  # while the execution client names none.
+  pqContract: ""
   # Keys to keep ready beyond current requests.
   spareKeys: 0
   # Maximum deposits that are signed but not included in a block.

@@ -2,6 +2,7 @@
 # https://github.com/ethereum/beacon-APIs (commit 7a58b5a4, CC0). It differs from them in these
 # points:
 # - Blocks, headers and envelopes have only the fields that Keysteward reads, in the forms of Electra and Gloas.
+# - A state has only the fields that Keysteward reads, in the form of Heze.
 # - Numbers and IDs have patterns. HTTP headers, unused parameters and the maximum lengths of lists are left out.
 # - Statuses have both the names that servers have used since phase 0 and those of 2026 (pending_minBalance, pending_lookahead).
 openapi: 3.0.3
@@ -29,7 +30,7 @@ x-shared:
     description: Error
     content:
       application/json: {schema: {type: object, required: [code, message], properties: {code: {type: number}, message: {type: string}}}}
-  fork: &fork {type: string, enum: [phase0, altair, bellatrix, capella, deneb, electra, fulu, gloas]}
+  fork: &fork {type: string, enum: [phase0, altair, bellatrix, capella, deneb, electra, fulu, gloas, heze]}
   checkpoint: &checkpoint {type: object, required: [epoch, root], properties: {epoch: *uint, root: *root}}
   signers: &signers {type: object, required: [attesting_indices], properties: {attesting_indices: *uints}}
   proposer_slashings: &proposer_slashings
@@ -504,3 +505,39 @@ paths:
                 message: {type: object, required: [epoch, validator_index], properties: {epoch: *uint, validator_index: *uint}}
                 signature: *signature
       responses: {"200": {description: Success}, default: *error}
+  /eth/v2/debug/beacon/states/{state_id}:
+    get:
+      operationId: getStateV2
+      parameters: [*state]
+      responses:
+        "200":
+          description: Success
+          content:
+            application/octet-stream: {}
+            application/json:
+              schema:
+                type: object
+                required: [version, execution_optimistic, finalized, data]
+                properties:
+                  version: *fork
+                  execution_optimistic: *bool
+                  finalized: *bool
+                  data:
+                    type: object
+                    required: [genesis_validators_root, slot, latest_block_hash, validator_pq_registrations]
+                    properties:
+                      genesis_validators_root: *root
+                      slot: *uint
+                      latest_block_hash: *root
+                      validator_pq_registrations:
+                        type: array
+                        items:
+                          type: object
+                          required: [validator_index, pq_data, target_index, sweep_threshold, slot]
+                          properties:
+                            validator_index: *uint
+                            pq_data: {type: string, pattern: "^0x[a-fA-F0-9]{160}$"}
+                            target_index: *uint
+                            sweep_threshold: *uint
+                            slot: *uint
+        default: *error

@@ -51,11 +51,13 @@ type Request struct {
 	At        time.Time
 	Path, URI string
 	Body      string
-	// Keys has the validators that a request for validators names.
-	Keys []validator.PublicKey
+	// Keys and Indexes have the validators that a request for validators names.
+	Keys    []validator.PublicKey
+	Indexes []int
 
 	// parameters has both the path parameters and the query parameters.
 	parameters map[string]string
+	accept     string
 }
 
 // Answer is an HTTP response.
@@ -200,7 +202,9 @@ func (n *Node) answer(op operation, q Request) Answer {
 		}
 	}
 	a := routes[op.OperationID](n, q)
-	a.Header = http.Header{"Content-Type": {mediaType}}
+	if a.Header == nil {
+		a.Header = http.Header{"Content-Type": {mediaType}}
+	}
 	if n.Spoil != nil {
 		a.Body = n.Spoil(q.Path, a.Body)
 	} else if err := op.checkAnswer(a); err != nil {

@@ -46,6 +46,7 @@ func newFullNode(tb testing.TB) *Node {
 	n.Proposer = func(uint64) uint64 { return 0 }
 	n.Vote = func(uint64) (_, _ Root) { return Root{1}, Root{2} }
 	n.IsLive = func(uint64) bool { return true }
+	n.ScheduleHeze(100, 1)
 	return n
 }
 
@@ -86,6 +87,7 @@ func TestEveryRouteIsChecked(t *testing.T) {
 		"/eth/v2/validator/duties/proposer/0":          {},
 		voteURI(2):                                     {},
 		"/eth/v1/validator/liveness/0":                 {body: `["0"]`},
+		"/eth/v2/debug/beacon/states/finalized":        {},
 		"/eth/v1/beacon/headers/head":                  {},
 		"/eth/v1/beacon/blinded_blocks/1":              {},
 		"/eth/v2/beacon/blocks/1":                      {recording: "prysm/block_finalized"},

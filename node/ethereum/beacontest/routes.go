@@ -28,6 +28,7 @@ var routes = map[string]route{
 	"getPendingDeposits":                (*Node).deposits,
 	"getPendingPartialWithdrawals":      (*Node).emptyQueue,
 	"getPendingConsolidations":          (*Node).emptyQueue,
+	"getStateV2":                        (*Node).wholeState,
 	"getEpochCommittees":                (*Node).committees,
 	"getEpochSyncCommittees":            (*Node).syncCommittee,
 	"getProposerDuties":                 (*Node).proposers,
@@ -77,7 +78,15 @@ func (n *Node) checkpoints(q Request) Answer {
 
 func (n *Node) validators(q Request) Answer {
 	var found []string
-	for _, key := range slices.Backward(q.Keys) { // The specification promises no order.
+	keys := slices.Clone(q.Keys)
+	if len(q.Indexes) > 0 {
+		for key, v := range n.Validators {
+			if slices.Contains(q.Indexes, v.Index) {
+				keys = append(keys, key)
+			}
+		}
+	}
+	for _, key := range slices.Backward(keys) { // The specification promises no order.
 		v := n.Validators[key]
 		if v == nil {
 			continue

@@ -39,6 +39,7 @@ var rules = map[string][]rule{
 	"getPendingDeposits":           {noOldState},
 	"getPendingPartialWithdrawals": {noOldState},
 	"getPendingConsolidations":     {noOldState},
+	"getStateV2":                   {finalizedFromHeze, readOnce},
 }
 
 // history is what the rules remember of earlier requests.
@@ -177,6 +178,9 @@ func (n *Node) subjectOf(q Request) string {
 	period, known := n.constant("EPOCHS_PER_SYNC_COMMITTEE_PERIOD")
 	if known && period > 0 && strings.HasSuffix(q.Path, "/sync_committees") {
 		return fmt.Sprint("sync committee ", q.number("epoch")/period)
+	}
+	if strings.Contains(q.Path, "/debug/") {
+		return fmt.Sprint("state ", n.FinalizedEpoch)
 	}
 	return q.URI
 }

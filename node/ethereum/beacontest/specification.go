@@ -10,6 +10,7 @@ import (
 	"hash/maphash"
 	"io"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -55,6 +56,7 @@ func parseRequest(ctx context.Context, r *http.Request, body string) (op operati
 	}
 	op = operation{found.Operation}
 	q = Request{At: time.Now(), Path: r.URL.Path, URI: r.URL.RequestURI(), Body: body, parameters: parameters}
+	q.accept = r.Header.Get("Accept")
 	err = checkOnce(r.Method+q.URI+r.Header.Get("Content-Type"), body, func() error {
 		input := &openapi3filter.RequestValidationInput{Request: r.Clone(ctx), PathParams: parameters, Route: found}
 		input.Request.Body = io.NopCloser(strings.NewReader(body))
@@ -67,25 +69,37 @@ func parseRequest(ctx context.Context, r *http.Request, body string) (op operati
 		q.parameters[name] = values[0]
 	}
 	if err == nil && op.OperationID == "postStateValidators" {
-		q.Keys, err = parseKeys(body)
+		err = q.parseIDs()
 	}
 	return op, q, err
 }
 
-func parseKeys(body string) ([]validator.PublicKey, error) {
-	var request struct{ IDs []validator.PublicKey }
-	if err := json.Unmarshal([]byte(body), &request); err != nil {
-		return nil, fmt.Errorf("this stand-in finds validators only by public key: %w", err)
+func (q *Request) parseIDs() error {
+	var request struct{ IDs []string }
+	if err := json.Unmarshal([]byte(q.Body), &request); err != nil {
+		return err
 	}
 	if len(request.IDs) == 0 {
-		return nil, errors.New("it asks for all validators")
+		return errors.New("it asks for all validators")
 	}
-	return request.IDs, nil
+	for _, id := range request.IDs {
+		index, err := strconv.Atoi(id)
+		if err == nil {
+			q.Indexes = append(q.Indexes, index)
+			continue
+		}
+		key, err := validator.ParsePublicKey(id)
+		if err != nil {
+			return err
+		}
+		q.Keys = append(q.Keys, key)
+	}
+	return nil
 }
 
 func (op operation) checkAnswer(a Answer) error {
 	content := cmp.Or(op.Responses.Status(a.Status), op.Responses.Default()).Value.Content.Get(mediaType)
-	if content == nil || len(a.Body) > maxCheckedBytes {
+	if content == nil || a.Header.Get("Content-Type") == mediaSSZ || len(a.Body) > maxCheckedBytes {
 		return nil
 	}
 	return checkOnce(content, a.Body, func() error {

@@ -31,6 +31,8 @@ type State struct {
 	Validators map[validator.PublicKey]*Validator
 	// Deposits is the queue of pending deposits. The other queues are always empty.
 	Deposits []validator.DepositData
+	// Heze is nil until [State.ScheduleHeze] is called.
+	Heze *Heze
 
 	// The node answers 404 if the function for a request is nil. SyncCommittee returns nil for an
 	// internal error.

@@ -142,6 +142,9 @@ KEYSTEWARD_MAX_DEPOSITS_PER_DAY: {{ quote . }}
 {{- if .beforeIzar }}
 KEYSTEWARD_DEPOSITS_BEFORE_IZAR: "true"
 {{- end }}
+{{- with .pqContract }}
+KEYSTEWARD_PQ_CONTRACT: {{ quote . }}
+{{- end }}
 KEYSTEWARD_SPARE_KEYS: {{ int64 .spareKeys | quote }}
 KEYSTEWARD_DEPOSITS_IN_FLIGHT: {{ int64 .inFlight | quote }}
 KEYSTEWARD_MAX_FEE_GWEI: {{ int64 .maxFeeGwei | quote }}

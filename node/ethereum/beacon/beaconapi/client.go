@@ -107,11 +107,16 @@ func (c *Client) Send(ctx context.Context, method, path string, body []byte) (da
 func (c *Client) stream(ctx context.Context, method, path string, body []byte, read func(io.Reader) error) error {
 	ctx, cancel := context.WithTimeout(ctx, c.Config.Timeout)
 	defer cancel()
-	answered := false
 	request := outside.Request{Method: method, Path: path, Body: body}
+	return c.call(ctx, request, func(a outside.Answer) error { return read(a.Body) })
+}
+
+// call is [Client.stream] without a timeout.
+func (c *Client) call(ctx context.Context, request outside.Request, read func(outside.Answer) error) error {
+	answered := false
 	err := c.service.Call(ctx, c.Config.HTTP, request, func(a outside.Answer) error {
 		answered = true
-		return read(a.Body)
+		return read(a)
 	})
 	if err == nil || answered {
 		return err

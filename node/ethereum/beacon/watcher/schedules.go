@@ -135,3 +135,10 @@ func (w *Watcher) SchedulesIzar() bool {
 	isIzar := func(f Fork) bool { return strings.EqualFold(f.Name, beaconapi.Izar) }
 	return s != nil && slices.ContainsFunc(s.Outlook.Forks(), isIzar)
 }
+
+// SchedulesHeze reports whether any beacon node had a date for the Heze fork when it last answered.
+// It sends no request.
+func (w *Watcher) SchedulesHeze() bool {
+	s := w.Summary()
+	return s != nil && slices.ContainsFunc(s.Outlook.Nodes, func(n NodeSchedule) bool { return n.Heze.Name != "" })
+}
