@@ -128,6 +128,7 @@ linters:
             - {pkg: github.com/keysteward/keysteward/cluster/test, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/fsm/fsmtest, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/node/clouds/emcotest, desc: "only tests may import it"}
+            - {pkg: github.com/keysteward/keysteward/node/ethereum/pqcache/pqcachetest, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/node/test, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/node/textfile/texttest, desc: "only tests may import it"}
         # When keys may move, and what is signed, depend on the arguments alone.

@@ -175,7 +175,7 @@ var (
 	descSnapTime  = gauge.Desc("snapshot_timestamp_seconds",
 		"Unix time at which this node's newest snapshot was created.")
 	descFiles = gauge.Desc("data_size_bytes",
-		"Size of the data folder, by content: log, snapshots, deposit-events, other.", "file")
+		"Size of the data folder, by content: log, snapshots, deposit-events, pq-caches, other.", "file")
 	descHangs = gauge.Desc("disk_hangs", "1 while the disk of the data folder is unresponsive.")
 	descSync  = gauge.Desc("disk_sync_seconds",
 		"Median sync duration of the last five writes to the data folder.")

@@ -368,6 +368,21 @@ var (
 		alert: "KeystewardPoolStopped", runbook: "duties-are-missed",
 		when: "no key of a pool attested in the last checked epoch, or in the last four epochs if the pool has fewer than four keys",
 	})
+	PqCachesLost = declare(Kind{
+		code: "pq-caches-lost", severity: "critical", area: "cluster",
+		alert: "KeystewardNeedsAttention", runbook: "a-cache-is-missing",
+		when: "for 2 minutes, no reachable member has had a cache of a requested post-quantum key",
+	})
+	PqCachesMissing = declare(Kind{
+		code: "pq-caches-missing", severity: "warning", area: "cluster",
+		alert: "KeystewardNeedsAttention", runbook: "a-cache-is-missing",
+		when: "a member, or a majority, has lacked caches of post-quantum keys for 10 minutes",
+	})
+	PqCachesUnsaved = declare(Kind{
+		code: "pq-caches-unsaved", severity: "warning", area: "cluster",
+		alert: "KeystewardNeedsAttention", runbook: "a-cache-is-missing",
+		when: "the destination of scheduled backups has lacked caches for 10 minutes",
+	})
 	PqChainUnread = declare(Kind{
 		code: "pq-chain-unread", severity: "warning", area: "keys",
 		alert: "KeystewardIzarUnprepared", runbook: "validators-are-not-ready-for-izar",

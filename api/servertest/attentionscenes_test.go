@@ -68,6 +68,7 @@ var attentionScenes = map[string]func(*testing.T){
 	"keys-offered":             TestAttentionToUnexpectedDeposits,
 	"keys-slashed":             TestAttentionToStakes,
 	"members":                  TestAttentionToMembers,
+	"members-caches":           TestMissingCachesNeedAttention,
 	"members-clock":            TestWrongClockRaisesAnItem,
 	"members-commits":          TestStalledWritesRaiseOneItem,
 	"members-kek":              TestUnavailableKeyEncryptionKeyWarnsOfRestarts,

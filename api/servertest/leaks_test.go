@@ -11,6 +11,7 @@ import (
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/node/backup/restore"
+	"github.com/keysteward/keysteward/node/ethereum/pqcache/pqcachetest"
 	"github.com/keysteward/keysteward/node/textfile/texttest"
 )
 
@@ -22,6 +23,10 @@ func TestBrokenBodyLeaksNoSecretOnAnyRoute(t *testing.T) {
 		c.Operation.Members = &fakeMembers{}
 	})
 	h.withCloud()
+	h.node.RaiseFeatureLevel()
+	ofPath := pqcachetest.Small(1)
+	require.NoError(t, ofPath.PublicKey.UnmarshalText([]byte(fillPath("{publicKey}"))))
+	h.addCacheKey("", ofPath)
 	broken := texttest.Broken()
 	delete(broken, "JSON name") // a problem names an unknown field
 	for path, item := range theContract().doc.Paths.Map() {

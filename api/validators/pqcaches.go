@@ -117,7 +117,7 @@ func (s *Service) uploadCache(c *httpserver.Call) (httpserver.Answer, error) {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		err = problem.New(problem.MalformedBody, "the upload has stalled: repeat it")
 	}
-	return httpserver.Answer{Status: http.StatusNoContent}, cacheProblem(err)
+	return httpserver.Answer{Status: http.StatusNoContent}, roomProblem(c, err)
 }
 
 func (s *Service) downloadCache(c *httpserver.Call) (httpserver.Answer, error) {
@@ -132,7 +132,7 @@ func (s *Service) downloadCache(c *httpserver.Call) (httpserver.Answer, error) {
 	f := pqcache.FileOf(p.key, p.tree)
 	content, err := s.cfg.PQ.Caches.Open(c.Context(), f)
 	if err != nil {
-		return httpserver.Answer{}, cacheProblem(err)
+		return httpserver.Answer{}, roomProblem(c, err)
 	}
 	a := httpserver.Stream(wire.PQCacheType, func(w io.Writer) error {
 		defer content.Close()
@@ -215,8 +215,13 @@ func (s *Service) checkCacheRoom(c *httpserver.Call) (httpserver.Answer, error) 
 		return httpserver.Answer{}, problem.BadField("bytes", "expected a number of bytes, such as 13107220")
 	}
 	err = s.cfg.PQ.Caches.CheckRoom(c.Context(), length)
+	return httpserver.Answer{Status: http.StatusNoContent}, roomProblem(c, err)
+}
+
+// roomProblem is [cacheProblem], but does not describe the members' disks to a caller with limits.
+func roomProblem(c *httpserver.Call, err error) error {
 	if errors.Is(err, pqcache.ErrNoRoom) && c.Caller.Limited() {
-		err = problem.New(problem.NoSpace, "%s: ask the cluster's operator to enlarge the disks", pqcache.ErrNoRoom)
+		return problem.New(problem.NoSpace, "%s: ask the cluster's operator to enlarge the disks", pqcache.ErrNoRoom)
 	}
-	return httpserver.Answer{Status: http.StatusNoContent}, cacheProblem(err)
+	return cacheProblem(err)
 }

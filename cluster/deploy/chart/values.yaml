@@ -260,6 +260,7 @@ certManager:
 persistence:
   # Default: the default class of the Kubernetes cluster.
   storageClass: ""
+  # Each post-quantum key needs 12.5 MiB: 8Gi holds about 500 of them, and 10,000 need 140Gi.
   size: 8Gi
   # Volumes of pods beyond `replicas`. A removed member can join again only with an empty volume, so
   # its old volume must be deleted: by you (Retain) or immediately by Kubernetes (Delete). WARNING:

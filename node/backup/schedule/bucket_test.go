@@ -106,6 +106,11 @@ func TestBucketStoresBackups(t *testing.T) {
 	}
 }
 
+func TestFolderInABucketIsApart(t *testing.T) {
+	t.Parallel()
+	requireApart(t, newGateway(t).open(t, minio.Options{}).bucket(t))
+}
+
 func TestScheduleIntoABucket(t *testing.T) {
 	t.Parallel()
 	b := newGateway(t).open(t, minio.Options{}).bucket(t)

@@ -49,6 +49,7 @@ func (r *repairer) run(ctx context.Context) {
 		pause := rescanEvery
 		left, fetched := r.round(ctx, view, missing)
 		if fetched > 0 || left == 0 {
+			r.askBackupsAt = time.Time{}
 			retry.Reset()
 		}
 		if left > 0 {

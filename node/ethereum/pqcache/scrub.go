@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// scrubDelay keeps the check out of a node's start, and is the pause between two passes.
+	// scrubDelay keeps the check out of a node's start.
 	scrubDelay = time.Minute
-	// A pass takes scrubPass, or longer if it would read more than scrubRate bytes in a second.
+	// A pass begins every scrubPass, if it can at a pace of scrubRate bytes in a second.
 	scrubPass = 24 * time.Hour
 	scrubRate = 2 << 20
 )
@@ -22,7 +22,8 @@ const (
 // scrub compares each cache with its hash, again and again. The order is random, so that a node
 // that often restarts reaches all of them too.
 func (s *Store) scrub(ctx context.Context) {
-	for sleep.For(ctx, scrubDelay) == nil {
+	for next := time.Now().Add(scrubDelay); sleep.For(ctx, time.Until(next)) == nil; {
+		next = time.Now().Add(scrubPass)
 		files := slices.Collect(Files(s.cfg.Node.View()))
 		rand.Shuffle(len(files), func(i, j int) { files[i], files[j] = files[j], files[i] })
 		for _, f := range files {
@@ -33,7 +34,7 @@ func (s *Store) scrub(ctx context.Context) {
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				s.log.Warn("cannot check cache", "file", s.path(f), "error", err)
 			}
-			pause := max(scrubPass/time.Duration(len(files)), time.Duration(f.Bytes)*time.Second/scrubRate)
+			pause := max(minRest, time.Duration(f.Bytes)*time.Second/scrubRate)
 			if sleep.For(ctx, pause) != nil {
 				return
 			}

@@ -11,6 +11,7 @@ var table = []*Check{
 	&memberClocks,
 	&memberReadiness,
 	&scheduledBackups,
+	&pqCaches,
 	&openRestore,
 	&disputesOfRestore,
 

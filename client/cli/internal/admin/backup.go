@@ -22,8 +22,9 @@ import (
 type backupFlags struct {
 	kit.Connection
 
-	out   string
-	stale bool
+	out    string
+	stale  bool
+	caches string
 }
 
 func BackupCommand(a *kit.App) *cobra.Command {
@@ -44,6 +45,9 @@ Its secrets are encrypted. Restoring them needs a key-encryption key of the clus
 (--seal of the servers), which the backup does not contain: keep both, in different
 places. Names, counts and public keys are readable in the file.
 
+The caches of post-quantum keys are not in the file. Each is downloaded once into the folder
+pq-caches beside it, which all backups there share. Keep that folder with them.
+
 ` + kit.ExitHelp,
 		Example: "  keysteward backup --out monday.backup",
 		Args:    kit.NoArguments,
@@ -55,6 +59,8 @@ places. Names, counts and public keys are readable in the file.
 	cmd.Flags().StringVarP(&f.out, "output", "o", "",
 		"output file; -: standard output (default: a file in the current folder, named after the cluster and the time)")
 	cmd.Flags().BoolVar(&f.stale, "stale", false, "download from any member, which may lack recent changes")
+	cmd.Flags().StringVar(&f.caches, "caches", "",
+		"folder for the caches of post-quantum keys (default: pq-caches beside the file)")
 	kit.RenameToOut(cmd, "output")
 	kit.AllowStdout(cmd, "-")
 	cmd.AddCommand(backupVerifyCommand(), backupShowCommand(), backupStatusCommand(a), backupListCommand(a))
@@ -75,7 +81,11 @@ func (f *backupFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c
 		if a.Terminal(cmd.OutOrStdout()) {
 			return kit.Usagef("cannot write a backup to a terminal: give --out FILE")
 		}
-		return f.toPipe(ctx, cmd.OutOrStdout(), m, c)
+		manifest, err := f.toPipe(ctx, cmd.OutOrStdout(), m, c)
+		if err != nil {
+			return err
+		}
+		return f.saveCaches(ctx, cmd, m, c, f.out, manifest.Counts)
 	}
 	if err := checkBackupDestination(f.out, cmd.OutOrStdout()); err != nil {
 		return err
@@ -98,24 +108,27 @@ func (f *backupFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c
 	if !f.Quiet {
 		fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", p.out, backupSummary(manifest, p.size))
 	}
-	return nil
+	return f.saveCaches(ctx, cmd, m, c, p.out, manifest.Counts)
 }
 
 var ErrInterrupted = errors.New(
 	"the download was interrupted, and standard output cannot be rewound: repeat the command")
 
 // toPipe downloads a backup to out, and verifies it while it is written.
-func (f *backupFlags) toPipe(ctx context.Context, out io.Writer, m *kit.Meter, c *client.Client) error {
+func (f *backupFlags) toPipe(
+	ctx context.Context, out io.Writer, m *kit.Meter, c *client.Client,
+) (manifest backup.Manifest, err error) {
 	in, toVerifier := io.Pipe()
 	checked := make(chan error, 1)
 	// This goroutine ends when the pipe is closed. toPipe waits for its result below.
 	go func() {
-		_, _, err := backup.Verify(in, nil)
+		var err error
+		manifest, _, err = backup.Verify(in, nil)
 		_ = in.CloseWithError(err)
 		checked <- err
 	}()
 	began := false
-	err := c.Backup(ctx, f.stale, func(string) (io.Writer, error) {
+	err = c.Backup(ctx, f.stale, func(string) (io.Writer, error) {
 		if began {
 			return nil, ErrInterrupted
 		}
@@ -126,7 +139,7 @@ func (f *backupFlags) toPipe(ctx context.Context, out io.Writer, m *kit.Meter, c
 	if verifyErr := <-checked; err == nil && verifyErr != nil {
 		err = fmt.Errorf("received backup: %w", verifyErr)
 	}
-	return err
+	return manifest, err
 }
 
 // partialFile is a temporary file that is renamed when it is complete.

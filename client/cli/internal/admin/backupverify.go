@@ -104,6 +104,9 @@ func backupTable(g *kit.Grid, s BackupState) {
 	g.Row("NEEDS KEK", strings.Join(s.KeyEncryptionKeys, " or "))
 	c := s.Counts
 	g.Row("KEYS", fmt.Sprintf("%d, held %d", c.Keys, c.Held))
+	if c.PQKeys > 0 {
+		g.Row("PQ KEYS", fmt.Sprintf("%d, whose caches are not in this file", c.PQKeys))
+	}
 	g.Row("ALLOCATIONS", c.Allocations)
 	g.Row("DEPOSITS", c.Deposits)
 	g.Row("CLOUDS", c.Clouds)

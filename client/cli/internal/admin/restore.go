@@ -20,7 +20,7 @@ func RestoreCommand(a *kit.App) *cobra.Command {
 	cmd := restoreFileCommand(a)
 	cmd.AddCommand(l.Command(a, "status",
 		"Show what a restore waits for, and the next command", kit.NoArguments, l.restoreStatus),
-		confirmRestoreCommand(a), acceptBackupCommand(a))
+		confirmRestoreCommand(a), acceptBackupCommand(a), restoreCachesCommand(a))
 	return cmd
 }
 

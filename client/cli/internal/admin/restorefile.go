@@ -29,6 +29,7 @@ type restoreFlags struct {
 	yes        bool
 	dryRun     bool
 	keepKEKs   bool
+	caches     string
 	// unused says which features (validators, logical clouds) neither the cluster nor the backup
 	// uses. The output does not mention those features.
 	unused wire.Unused
@@ -89,6 +90,8 @@ func restoreFileCommand(a *kit.App) *cobra.Command {
 	kit.WithoutVariable(cmd, "keep-removed-keks")
 	// Existing scripts may set KEYSTEWARD_DRY_RUN for other commands, and must still restore.
 	kit.WithoutVariable(cmd, "dry-run")
+	cmd.Flags().StringVar(&f.caches, "caches", "",
+		"folder with the caches of post-quantum keys (default: pq-caches beside the backup)")
 	cmd.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	return cmd
 }
@@ -139,9 +142,14 @@ func (f *restoreFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, 
 	}
 	if !f.Quiet {
 		fmt.Fprintf(cmd.OutOrStdout(),
-			"restored: cluster %s is back at its state of %s (index %d); "+
-				"it replaced cluster %s at index %d\nnext: keysteward restore status\n",
+			"restored: cluster %s is back at its state of %s (index %d); it replaced cluster %s at index %d\n",
 			done.ClusterID, done.MadeAt.UTC().Format(timeLayout), done.Index, done.ReplacedCluster, done.ReplacedIndex)
+	}
+	if done.HasCaches {
+		f.restoreCaches(ctx, cmd, a, c, name)
+	}
+	if !f.Quiet {
+		fmt.Fprintln(cmd.OutOrStdout(), "next: keysteward restore status")
 	}
 	return nil
 }
