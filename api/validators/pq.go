@@ -1,9 +1,11 @@
 package validators
 
 import (
+	"cmp"
 	"context"
 	"io"
 
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/leanxmss"
 	"github.com/keysteward/keysteward/node/ethereum/pq"
@@ -12,11 +14,19 @@ import (
 
 // PQConfig has what the routes about post-quantum keys need.
 type PQConfig struct {
-	Caches PQCaches
+	// ChainID is that of the server's flags, or 0.
+	ChainID uint64
+	Caches  PQCaches
 	// Chain is nil without an execution client and without a beacon node.
 	Chain PQChain
 	// Phase says how near the end of registration is. It may be nil, and must not block.
 	Phase func() pq.Phase
+}
+
+// pqChainID returns the cluster's chain ID, or 0 if it is unknown. The state has none without a
+// funding account, unless an admin has set it.
+func (s *Service) pqChainID(view *fsm.View) uint64 {
+	return cmp.Or(view.Network().GetChainId(), s.cfg.PQ.ChainID)
 }
 
 // PQCaches has the caches of post-quantum keys, which each member keeps as files.

@@ -123,7 +123,7 @@ func (s *Service) judgePQImport(c *httpserver.Call, keys []*importedPQKey) ([]wi
 
 // importNetwork returns a function that says why a key does not fit the cluster's network, or "".
 func (s *Service) importNetwork(view *fsm.View) (func(*importedPQKey) string, error) {
-	chainID := view.Network().GetChainId()
+	chainID := s.pqChainID(view)
 	if chainID == 0 {
 		return nil, problem.New(problem.WrongState, "the cluster does not know its chain ID, so it cannot check a "+
 			"post-quantum key: start the servers with --network, or for a custom network with --chain-id")

@@ -94,7 +94,7 @@ func (r *registration) readPlan() error {
 		return err
 	}
 	view := r.call.Node().View()
-	if own := httpserver.Int(view.Network().GetChainId()); own == 0 || own != r.body.Plan.ChainID {
+	if own := httpserver.Int(r.pqChainID(view)); own == 0 || own != r.body.Plan.ChainID {
 		return problem.BadField("plan.chainId", "the plan is for chain %d, but the cluster is on chain %d: "+
 			"write the plan again with keysteward pq plan", r.body.Plan.ChainID, own)
 	}

@@ -60,7 +60,7 @@ func (s *Service) chooseGenerations(c *httpserver.Call, body wire.PQSeedRequest)
 	if err := c.Barrier(); err != nil {
 		return nil, err
 	}
-	chainID := c.Node().View().Network().GetChainId()
+	chainID := s.pqChainID(c.Node().View())
 	size, err := sizeToBuild(chainID, body)
 	if err != nil {
 		return nil, err

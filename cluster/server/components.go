@@ -298,6 +298,7 @@ func (o *options) addAPI(
 		return err
 	}
 	cfg.Validators.Sealer = seeds
+	cfg.Validators.PQ.ChainID = o.deposits.networkIdentity().GetChainId()
 	cfg.Validators.PQ.Caches = c.caches
 	if c.pqChain != nil {
 		cfg.Validators.PQ.Chain = c.pqChain
