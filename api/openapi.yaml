@@ -1435,6 +1435,30 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/CompoundingPreviews"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/pq/plans:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: planPQ
+      tags: [keys]
+      summary: Plan which validators get a post-quantum key, and which are consolidated at Izar
+      description: |
+        Stores no plan, and sends nothing. The plan keeps built keys, and the requests that would
+        work. The body may have 16 MiB. A plan with open consolidations fails if the beacon chain's
+        queues or its targets cannot be read; any other failed lookup is a warning.
+        Roles: admin, operator.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PQPlanRequest"}
+      responses:
+        "200":
+          description: The plan, which has no entries if no validator can take part.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PQPlanResult"}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/deposits/resume:
     parameters:
       - {$ref: "#/components/parameters/Forward"}
@@ -6228,6 +6252,58 @@ components:
       properties:
         chainId: {type: integer, format: int64, minimum: 1}
         entries: {type: array, items: {$ref: "#/components/schemas/PQPlanEntry"}}
+    PQPlanRequest:
+      type: object
+      additionalProperties: false
+      description: Needs a pool or public keys. With both, the keys must be in the pool.
+      properties:
+        pool: {type: string, description: "`(none)` selects the keys that have no pool yet."}
+        pubkeys: {type: array, items: {type: string}, description: "1 to 150,000 public keys."}
+        consolidate: {type: boolean}
+        targetEth: {type: integer, minimum: 0, maximum: 8192, description: "The most that a target holds with its unswept rewards, from 32. The default is 8,192."}
+        allowContracts: {type: boolean, description: Confirms that withdrawal addresses that are contracts can send consolidations.}
+    PQPlanResult:
+      type: object
+      additionalProperties: false
+      required: [plan, separate, consolidated, leftOut, needsSeed]
+      properties:
+        plan: {$ref: "#/components/schemas/PQPlan"}
+        separate: {$ref: "#/components/schemas/PQPlanCost"}
+        consolidated: {$ref: "#/components/schemas/PQPlanCost"}
+        leftOut: {type: array, items: {$ref: "#/components/schemas/PQLeftOut"}}
+        needsSeed: {type: boolean, description: "Keys are to be built, and the cluster has no seed."}
+        warnings: {type: array, items: {type: string}}
+    PQPlanCost:
+      type: object
+      additionalProperties: false
+      description: What remains to do for a plan without, or with, `consolidate`.
+      required: [keys, keysToBuild, cacheBytes, registrations, consolidations, replacements, gas, laterGas]
+      properties:
+        keys: {type: integer, format: int64}
+        keysToBuild: {type: integer, format: int64}
+        cacheBytes: {type: integer, format: int64, description: "The caches of the keys to build, on each member."}
+        registrations: {type: integer, format: int64, description: Requests for a key that are still to be sent.}
+        consolidations: {type: integer, format: int64, description: Requests for a consolidation that are still to be sent.}
+        replacements: {type: integer, format: int64, description: How many of all these replace a request that would not work.}
+        gas: {type: integer, format: int64, description: The most gas that these requests need.}
+        laterGas: {type: integer, format: int64, description: The same once the contract's initial queue has drained.}
+    PQLeftOut:
+      type: object
+      additionalProperties: false
+      description: The keys that cannot take part for one reason.
+      required: [code, text, action, keys]
+      properties:
+        code: {type: string, description: "bls-credentials, deposit-queue, not-seen, exported, retired, exiting, slashed, foreign, exited or no-deposit."}
+        text: {type: string}
+        action: {type: string}
+        keys: {type: array, items: {$ref: "#/components/schemas/PQLeftOutKey"}}
+    PQLeftOutKey:
+      type: object
+      additionalProperties: false
+      required: [pubkey]
+      properties:
+        pubkey: {type: string}
+        validatorIndex: {type: integer, format: int64, x-go-type-skip-optional-pointer: false}
     PQPlanEntry:
       type: object
       additionalProperties: false

@@ -84,7 +84,8 @@ type call struct {
 
 // isRead reports whether the request changes nothing, so that its outcome is never unknown.
 func (q call) isRead() bool {
-	return q.method == http.MethodGet || q.method == http.MethodHead || q.path == pathKeys+"/lookup"
+	isQuery := q.path == pathKeys+"/lookup" || q.path == pathPQPlans
+	return q.method == http.MethodGet || q.method == http.MethodHead || isQuery
 }
 
 // reply is a server's HTTP response, with what happened on the way to it.

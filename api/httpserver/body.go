@@ -19,6 +19,14 @@ import (
 // MaxBody is the maximum size of a body in bytes.
 const MaxBody = 1 << 20
 
+// WithMaxBody lets the JSON body of a route have more than [MaxBody] bytes.
+func (r Route) WithMaxBody(bytes int64) Route {
+	r.maxBody = bytes
+	return r.WithLargeBody()
+}
+
+func (c *Call) maxBody() int64 { return max(c.route.maxBody, MaxBody) }
+
 // reserveMemory charges the request and its body to the memory quota of the caller's credential.
 // The quota applies only to callers with access to just a part of the cluster, such as one pool.
 // Every request has a fixed minimum cost, so the quota also keeps such a caller from occupying all
@@ -28,8 +36,8 @@ func (c *Call) reserveMemory() (release func(), err error) {
 		return func() {}, nil
 	}
 	length := c.Request().ContentLength
-	if length < 0 || length > MaxBody {
-		length = MaxBody
+	if length < 0 || length > c.maxBody() {
+		length = c.maxBody()
 	}
 	return c.server.gate.Reserve(c.Caller, access.RequestMemory+access.BodyMemory(length))
 }
@@ -66,7 +74,7 @@ func Body[T any](c *Call) (*T, error) {
 		}
 		return body, nil
 	}
-	data, err := readBody(c.Response(), c.Request())
+	data, err := readBody(c.Response(), c.Request(), c.maxBody())
 	if err != nil {
 		return nil, err
 	}
@@ -90,17 +98,17 @@ func Body[T any](c *Call) (*T, error) {
 }
 
 // readBody reads the whole body within the limits of size and time.
-func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+func readBody(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error) {
 	if !isJSON(r.Header.Get("Content-Type")) {
 		p := problem.New(problem.UnsupportedMedia, "expected Content-Type: application/json")
 		p.Field = "Content-Type"
 		return nil, p
 	}
-	return readAll(w, r)
+	return readAll(w, r, limit)
 }
 
-func readAll(w http.ResponseWriter, r *http.Request) ([]byte, error) {
-	data, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxBody))
+func readAll(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error) {
+	data, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
 	if err == nil {
 		// Remove the read deadline that connectionLimiter.trackRequests has set, because it would
 		// cut off a request that waits for a state change. After a read error the deadline must
@@ -127,7 +135,7 @@ func isJSON(contentType string) bool {
 }
 
 // RawBody returns the JSON body for handlers with a decoder of their own.
-func RawBody(c *Call) ([]byte, error) { return readBody(c.Response(), c.Request()) }
+func RawBody(c *Call) ([]byte, error) { return readBody(c.Response(), c.Request(), c.maxBody()) }
 
 // JSONBody parses the body as one object. Each call returns a fresh copy.
 //
@@ -146,7 +154,7 @@ func JSONBody(c *Call) (*jsonbody.Object, error) {
 			receive = readAll
 		}
 		var err error
-		data, err = receive(c.Response(), c.Request())
+		data, err = receive(c.Response(), c.Request(), c.maxBody())
 		if err != nil {
 			return nil, err
 		}

@@ -36,7 +36,7 @@ func (c *Call) bodyToForward() (*forwardedBody, error) {
 			deadlines: http.NewResponseController(c.Response()),
 		}, nil
 	}
-	data, err := readAll(c.Response(), in)
+	data, err := readAll(c.Response(), in, MaxBody)
 	return &forwardedBody{content: bytes.NewReader(data), length: int64(len(data))}, err
 }
 

@@ -23,6 +23,8 @@ type Route struct {
 	listParams []string
 	handle     func(*Call) (Answer, error)
 	onError    func(*Call, *problem.Problem) (Answer, error)
+	// maxBody replaces MaxBody, unless it is zero.
+	maxBody int64
 	// forwarded makes a follower fetch the leader's answer instead of redirecting the caller.
 	forwarded bool
 	// needsNetwork and anyNetwork are set by [OnOwnNetwork] and [Route.OnAnyNetwork].

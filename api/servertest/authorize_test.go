@@ -95,6 +95,7 @@ var routeRights = map[string]rights{
 	"PUT /v1/stake-changes/{id}":                    {"admin", nothing, nothing},
 	"POST /v1/pq/requests":                          {"admin", nothing, nothing},
 	"POST /v1/keys/preview-compounding":             {"admin operator", nothing, nothing},
+	"POST /v1/pq/plans":                             {"admin operator", nothing, nothing},
 	"POST /v1/stake-preview":                        {"admin operator", nothing, nothing},
 	"GET /v1/deposits/{pubkey}":                     {"admin operator viewer", shown, nothing},
 	"GET /v1/pq/validators":                         {"admin operator viewer", shown, nothing},

@@ -250,6 +250,7 @@ func routeSeeds(f *testing.F) (seeds []string) {
 		) + `"}]}`,
 		"POST /v1/pq/requests":                   `{"plan":{"chainId":1337,"entries":[{"pubkey":"0x` + strings.Repeat("ab", 48) + `"}]}}`,
 		"POST /v1/keys/preview-compounding":      `{"pubkeys":["0x` + strings.Repeat("ab", 48) + `"]}`,
+		"POST /v1/pq/plans":                      `{"pool":"default","consolidate":true}`,
 		"POST /v1/keys/confirm-chain":            `{"all":true}`,
 		"POST /v1/keys/{pubkey}/confirm-stopped": `{"fence":1}`,
 		"POST /v1/keys/{pubkey}/exit":            `{"validatorIndex":1}`,

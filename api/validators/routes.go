@@ -137,6 +137,8 @@ func (s *Service) Routes() []httpserver.Route {
 		op(post, "/v1/stake-preview", changers.WithSessions(), onLeader, httpserver.WithBody(s.previewStake)),
 		op(post, "/v1/keys/preview-compounding", changers.WithSessions(), onLeader,
 			httpserver.WithBody(s.previewCompounding)),
+		op(post, "/v1/pq/plans", anyPoolChangers.NoSessions(), onLeader, httpserver.WithBody(s.planPQ)).
+			WithMaxBody(maxPlanBody),
 		op(get, "/v1/seed", anyPoolAdmins.WithSessions(), onLeader, s.getSeed),
 		op(put, "/v1/seed", admins.NoSessions(), onLeader, httpserver.WithBody(s.putSeed)),
 	}, s.cacheRoutes()...)

@@ -4460,6 +4460,22 @@ type PQKeyFiles struct {
 	VrfRoot string `json:"vrfRoot"`
 }
 
+// PQLeftOut The keys that cannot take part for one reason.
+type PQLeftOut struct {
+	Action string `json:"action"`
+
+	// Code bls-credentials, deposit-queue, not-seen, exported, retired, exiting, slashed, foreign, exited or no-deposit.
+	Code string         `json:"code"`
+	Keys []PQLeftOutKey `json:"keys"`
+	Text string         `json:"text"`
+}
+
+// PQLeftOutKey defines model for PQLeftOutKey.
+type PQLeftOutKey struct {
+	Pubkey         string `json:"pubkey"`
+	ValidatorIndex *int64 `json:"validatorIndex,omitempty"`
+}
+
 // PQOutcome `issued`: the request was needed, and this call makes it. `sending`: the funding account has it already. `on-chain`: it was sent before.
 type PQOutcome string
 
@@ -4467,6 +4483,29 @@ type PQOutcome string
 type PQPlan struct {
 	ChainID int64         `json:"chainId"`
 	Entries []PQPlanEntry `json:"entries"`
+}
+
+// PQPlanCost What remains to do for a plan without, or with, `consolidate`.
+type PQPlanCost struct {
+	// CacheBytes The caches of the keys to build, on each member.
+	CacheBytes int64 `json:"cacheBytes"`
+
+	// Consolidations Requests for a consolidation that are still to be sent.
+	Consolidations int64 `json:"consolidations"`
+
+	// Gas The most gas that these requests need.
+	Gas         int64 `json:"gas"`
+	Keys        int64 `json:"keys"`
+	KeysToBuild int64 `json:"keysToBuild"`
+
+	// LaterGas The same once the contract's initial queue has drained.
+	LaterGas int64 `json:"laterGas"`
+
+	// Registrations Requests for a key that are still to be sent.
+	Registrations int64 `json:"registrations"`
+
+	// Replacements How many of all these replace a request that would not work.
+	Replacements int64 `json:"replacements"`
 }
 
 // PQPlanEntry A validator with a target is consolidated into it. Any other gets the key of its account.
@@ -4483,6 +4522,39 @@ type PQPlanEntry struct {
 
 	// Target The BLS public key of the validator that gets the stake.
 	Target string `json:"target,omitempty,omitzero"`
+}
+
+// PQPlanRequest Needs a pool or public keys. With both, the keys must be in the pool.
+type PQPlanRequest struct {
+	// AllowContracts Confirms that withdrawal addresses that are contracts can send consolidations.
+	AllowContracts bool `json:"allowContracts,omitempty,omitzero"`
+	Consolidate    bool `json:"consolidate,omitempty,omitzero"`
+
+	// Pool `(none)` selects the keys that have no pool yet.
+	Pool string `json:"pool,omitempty,omitzero"`
+
+	// Pubkeys 1 to 150,000 public keys.
+	Pubkeys []string `json:"pubkeys,omitempty,omitzero"`
+
+	// TargetEth The most that a target holds with its unswept rewards, from 32. The default is 8,192.
+	TargetEth int `json:"targetEth,omitempty,omitzero"`
+}
+
+// PQPlanResult defines model for PQPlanResult.
+type PQPlanResult struct {
+	// Consolidated What remains to do for a plan without, or with, `consolidate`.
+	Consolidated PQPlanCost  `json:"consolidated"`
+	LeftOut      []PQLeftOut `json:"leftOut"`
+
+	// NeedsSeed Keys are to be built, and the cluster has no seed.
+	NeedsSeed bool `json:"needsSeed"`
+
+	// Plan Says for each validator whether it gets a post-quantum key or is consolidated at Izar.
+	Plan PQPlan `json:"plan"`
+
+	// Separate What remains to do for a plan without, or with, `consolidate`.
+	Separate PQPlanCost `json:"separate"`
+	Warnings []string   `json:"warnings,omitempty,omitzero"`
 }
 
 // PQPoolCounts defines model for PQPoolCounts.
@@ -7288,6 +7360,9 @@ type PutPQTreesJSONRequestBody = PQTrees
 
 // MissingPQCachesJSONRequestBody defines body for MissingPQCaches for application/json ContentType.
 type MissingPQCachesJSONRequestBody = PQCacheSelection
+
+// PlanPQJSONRequestBody defines body for PlanPQ for application/json ContentType.
+type PlanPQJSONRequestBody = PQPlanRequest
 
 // IssuePQRequestsJSONRequestBody defines body for IssuePQRequests for application/json ContentType.
 type IssuePQRequestsJSONRequestBody = PQRegistration

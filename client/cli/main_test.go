@@ -106,7 +106,7 @@ type said struct {
 	out, err string
 }
 
-func (s shell) run(t *testing.T, args ...string) said {
+func (s shell) run(t testing.TB, args ...string) said {
 	t.Helper()
 	a := &kit.App{
 		Version:           "v1.2.3",

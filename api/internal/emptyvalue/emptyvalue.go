@@ -15,6 +15,7 @@ import (
 var rules = map[reflect.Type]func(*jsonbody.Object){
 	reflect.TypeFor[wire.AllocationRequest](): checkPoolName,
 	reflect.TypeFor[wire.SealedKeys]():        checkPoolName,
+	reflect.TypeFor[wire.PQPlanRequest]():     checkPlanRequest,
 	reflect.TypeFor[wire.PoolSpec]():          checkPool,
 	reflect.TypeFor[wire.NewToken]():          checkToken,
 	reflect.TypeFor[wire.Network]():           checkNetwork,
@@ -37,6 +38,11 @@ func Check(t reflect.Type, body *jsonbody.Object) error {
 
 func checkPoolName(body *jsonbody.Object) {
 	body.RefuseEmpty("pool", "the keys could come from the default pool, and belong to its owner")
+}
+
+func checkPlanRequest(body *jsonbody.Object) {
+	body.RefuseEmpty("pool", "the keys could be in any pool")
+	body.RefuseEmpty("pubkeys", "the whole pool would be planned")
 }
 
 func checkPool(spec *jsonbody.Object) {

@@ -62,7 +62,8 @@ func (p Plan) Check() error {
 			continue
 		}
 		if first, seen := accounts[e.Account]; seen {
-			return fmt.Errorf("entries %d and %d both have the index %d, but a key serves only one validator", first+1, i+1, e.Account)
+			return fmt.Errorf("entries %d and %d both have the index %d, but a key serves only one validator",
+				first+1, i+1, e.Account)
 		}
 		accounts[e.Account] = i
 	}
@@ -71,7 +72,8 @@ func (p Plan) Check() error {
 			continue
 		}
 		if at, planned := positions[*e.Target]; planned && p.Entries[at].Target != nil {
-			return fmt.Errorf("entry %d (%s): its target, entry %d, is itself consolidated, so the chain would exit this validator", i+1, e.Pubkey, at+1)
+			return fmt.Errorf("entry %d (%s): its target, entry %d, is itself consolidated, so Izar would exit it",
+				i+1, e.Pubkey, at+1)
 		}
 	}
 	return nil
@@ -87,7 +89,8 @@ func (e Entry) check() error {
 	case e.Account > MaxAccount:
 		return fmt.Errorf("index is %d: expected at most %d", e.Account, MaxAccount)
 	case isOutside(e.SweepThreshold, MinSweepThreshold, MaxSweepThreshold):
-		return fmt.Errorf("sweep_threshold is %d: expected %d to %d", e.SweepThreshold, MinSweepThreshold, MaxSweepThreshold)
+		return fmt.Errorf("sweep_threshold is %d: expected %d to %d",
+			e.SweepThreshold, MinSweepThreshold, MaxSweepThreshold)
 	case isOutside(e.EffectiveBalance, MinEffectiveBalance, MaxEffectiveBalance):
 		return fmt.Errorf("eb is %d: expected %d to %d", e.EffectiveBalance, MinEffectiveBalance, MaxEffectiveBalance)
 	}

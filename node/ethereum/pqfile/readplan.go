@@ -141,7 +141,9 @@ func (r planReader) object(required []string, read func(field string) error) (fi
 	return fields, err
 }
 
-func unknownPlanField(name string) error { return fmt.Errorf("unknown field %s", textfile.QuoteField(name)) }
+func unknownPlanField(name string) error {
+	return fmt.Errorf("unknown field %s", textfile.QuoteField(name))
+}
 
 func (r planReader) integer(field string, low, high uint64) (uint64, error) {
 	token, _ := r.Token()

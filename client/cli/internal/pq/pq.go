@@ -12,6 +12,7 @@ func Command(a *kit.App) *cobra.Command {
 	return kit.Group(
 		"pq",
 		"Register post-quantum keys for the Izar fork",
+		planCommand(a),
 		buildCommand(a),
 		registerCommand(a),
 		listCommand(a),
