@@ -57,7 +57,7 @@ func runChain(ctx context.Context, dir, listen string, out, log io.Writer, signa
 		return err
 	}
 	chain, err := devchain.Start(ctx, devchain.Config{
-		Dir: filepath.Join(dir, "chain"), RPCAddr: listen, Funded: account.Address,
+		Dir: filepath.Join(dir, "chain"), RPCAddr: listen, Funded: account.Address, PQContracts: true,
 		Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	})
 	if err != nil {
@@ -85,6 +85,10 @@ func runChain(ctx context.Context, dir, listen string, out, log io.Writer, signa
 
 // chartValues returns values of the Helm chart for this chain.
 func chartValues(chain *devchain.Chain, account fundingAccount) []byte {
+	pqContract := ""
+	if address, exists := chain.PQContract(); exists {
+		pqContract = address.Hex()
+	}
 	return fmt.Appendf(nil, `# For a development chain: helm install … -f this file
 network:
   name: custom
@@ -94,8 +98,9 @@ deposits:
   withdrawalAddress: "%s"
   funding: {secret: funding, keystoreKey: %s, passwordKey: %s}
   maxPerDay: 1000
+  pqContract: "%s"
 # No validators sign on this chain, so the quarantine can be short.
 extraArgs: [--rest-after-proof=5s]
 `, chain.ChainID(), chain.DepositContract(), devchain.ForkVersion, chain.RPC(), account.Address,
-		filepath.Base(account.Keystore), filepath.Base(account.Password))
+		filepath.Base(account.Keystore), filepath.Base(account.Password), pqContract)
 }

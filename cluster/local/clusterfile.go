@@ -54,6 +54,10 @@ type ClusterChain struct {
 	DepositContract string `json:"depositContract"`
 	ForkVersion     string `json:"forkVersion"`
 	FundedAddress   string `json:"fundedAddress"`
+	// BeaconAPI is the URL of the simulated beacon node, and PQContract is the address of the contract
+	// that registers post-quantum keys. Both are empty without --heze.
+	BeaconAPI  string `json:"beaconApi,omitempty"`
+	PQContract string `json:"pqContract,omitempty"`
 }
 
 // ReadClusterFile reads cluster.json from a launcher's folder.

@@ -41,6 +41,8 @@ type savedSettings struct {
 	FundingETH uint64 `json:"fundingEth,omitempty"`
 	// TLS applies to both the API port and the Raft port.
 	TLS bool `json:"tls,omitempty"`
+	// Heze adds the simulated beacon node.
+	Heze bool `json:"heze,omitempty"`
 	// GenesisTime is the genesis of the simulated beacon chain, in Unix seconds.
 	GenesisTime int64 `json:"genesisTime,omitempty"`
 }

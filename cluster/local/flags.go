@@ -41,6 +41,7 @@ real deposits.`
 
 const example = `  keysteward-local
   keysteward-local --quickstart --dir secure --tls
+  keysteward-local --quickstart --dir heze --heze
   keysteward-local --dir /tmp/cluster --api-port 0 --raft-port 0 --chain-port 0`
 
 // registerHelpFunction runs once, because cobra keeps template functions in a global map.
@@ -113,6 +114,8 @@ func bind(cmd *cobra.Command, o *Options) {
 	f.IntVar(&o.Shared, "shared", 0,
 		"number of example validators in a shared pool with six keys and two copies of each key")
 	f.BoolVar(&o.TLS, "tls", false, "use TLS on both ports, with generated certificates; cannot be disabled later")
+	f.BoolVar(&o.Heze, flagHeze, false,
+		"simulate a beacon node at the Heze fork, to try post-quantum keys; only for a new --dir")
 	f.StringArrayVar(&o.NodeFlags, "node-flag", nil,
 		"flag to pass to 'keysteward server' on every node, such as --node-flag=--spare-keys=4; "+
 			"overrides the launcher's flags; can be repeated")

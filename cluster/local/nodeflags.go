@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// WithdrawalAddress is the withdrawal address of all deposits. It never receives ETH, because a
-// development chain has no withdrawals.
+// WithdrawalAddress is the withdrawal address of all deposits, except with --heze. It never
+// receives ETH, because a development chain has no withdrawals.
 const WithdrawalAddress = "0x000000000000000000000000000000000000dEaD"
 
 // nodeName returns n1 for index 0.
@@ -95,7 +95,7 @@ func (cfg *clusterConfig) serverArgs(i int) []string {
 		"--seal", strings.Join(cfg.sealArgs(i), ","),
 		"--execution-rpc", cfg.chain.RPC,
 		"--network", "custom",
-		"--withdrawal-address", WithdrawalAddress,
+		"--withdrawal-address", cfg.withdrawalAddress(),
 		"--amount-gwei", "32000000000",
 		"--funding-keystore", cfg.funding.Keystore,
 		"--funding-password-file", cfg.funding.Password,
@@ -114,6 +114,7 @@ func (cfg *clusterConfig) serverArgs(i int) []string {
 	if !cfg.withoutSigner {
 		args = append(args, cfg.signerArgs(i)...)
 	}
+	args = append(args, cfg.hezeArgs()...)
 	args = append(args, cfg.tls.serverArgs(i)...)
 	if cfg.Flags != nil {
 		args = append(args, cfg.Flags(i)...)

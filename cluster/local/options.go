@@ -54,6 +54,9 @@ type Options struct {
 	// TLS enables TLS on the API and Raft ports, with generated certificates. Once a data folder
 	// uses TLS, it always does.
 	TLS bool
+	// Heze adds a simulated beacon node at that fork, and makes the funding account the withdrawal
+	// address. A data folder keeps what it was created with.
+	Heze bool
 	// Context is the name under which a context for the keysteward command is saved. If it is
 	// empty, none is saved.
 	Context string

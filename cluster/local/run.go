@@ -30,6 +30,8 @@ type launcher struct {
 	spawner *spawner
 	nodes   *supervisor
 	chain   *devchain.Chain
+	// stopBeacon is nil unless the simulated beacon node runs.
+	stopBeacon func() error
 	// killAfter is how long further stop signals are ignored after the first one. After that time,
 	// another signal kills the nodes.
 	killAfter time.Duration
@@ -69,6 +71,9 @@ func Run(ctx context.Context, o Options, out io.Writer, signals <-chan os.Signal
 		return fmt.Errorf(
 			"%w: --%s %d: the chain in %s was created with another amount: omit the flag, or use another --dir",
 			ErrUsage, flagFundingETH, given, l.folder.path)
+	}
+	if err := l.checkHeze(); err != nil {
+		return err
 	}
 	p, err := choosePorts(ctx, o, l.folder, count)
 	if err != nil {
@@ -147,6 +152,9 @@ func (l *launcher) wait(ctx context.Context) error {
 func (l *launcher) down() error {
 	return l.console.run("stopping", func() error {
 		err := errors.Join(l.stopValidators(), l.nodes.close())
+		if l.stopBeacon != nil {
+			err = errors.Join(err, l.stopBeacon())
+		}
 		if l.chain != nil {
 			err = errors.Join(err, l.chain.Close())
 		}

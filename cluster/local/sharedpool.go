@@ -40,7 +40,7 @@ func (l *launcher) createPool(ctx context.Context) error {
 	spec := wire.PoolSpec{
 		Namespaces:        []string{defaultNamespace},
 		Payer:             wire.PoolSpecPayerPayerCluster,
-		WithdrawalAddress: WithdrawalAddress,
+		WithdrawalAddress: l.config.withdrawalAddress(),
 		Shared:            wire.PoolSharing{Copies: 2, Keys: examplePoolKeys},
 	}
 	var lastErr error

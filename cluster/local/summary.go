@@ -46,6 +46,9 @@ func (s summary) String() string {
 	}
 	fmt.Fprintf(&b, "\n  %-12s %s   sign in with the admin token\n", "web page", pageNode.API+"/")
 	fmt.Fprintf(&b, "  %-12s %s   chain ID %d\n", "chain RPC", s.Chain.RPC, s.Chain.ChainID)
+	if s.Chain.BeaconAPI != "" {
+		fmt.Fprintf(&b, "  %-12s %s   simulated, at the Heze fork\n", "beacon node", s.Chain.BeaconAPI)
+	}
 	fmt.Fprintf(&b, "  %-12s %s\n", "admin token", s.AdminTokenFile)
 	if s.CAFile != "" {
 		fmt.Fprintf(&b, "  %-12s %s\n", "API CA", s.CAFile)
@@ -60,6 +63,10 @@ func (s summary) String() string {
 	if s.HasSharedPool {
 		writeSuggestion(&b, "add a validator to the shared pool; it takes a share, and returns it on Ctrl-C",
 			s.joinPoolCommand())
+	}
+	if s.Chain.BeaconAPI != "" {
+		writeSuggestion(&b, "see which validators lack a post-quantum key",
+			shell.Path(s.Binary)+" pq list "+s.connectionFlags())
 	}
 	writeSuggestion(&b, "kill the leader; the others continue", fmt.Sprintf("kill -9 %d", leader.PID))
 	fmt.Fprintf(&b, "\nRestart stopped nodes:\n\n  kill -HUP %d\n", s.Launcher)

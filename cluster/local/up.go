@@ -33,9 +33,11 @@ func (l *launcher) up(ctx context.Context, count int) error {
 	steps := []step{
 		{"accounts and tokens", l.openSecrets},
 		{"chain", l.startChain},
-		{nodesStep(count), l.startNodes},
-		{"seed", l.initSeed},
 	}
+	if l.folder.saved.Heze {
+		steps = append(steps, step{"simulated beacon node", l.startBeacon})
+	}
+	steps = append(steps, step{nodesStep(count), l.startNodes}, step{"seed", l.initSeed})
 	for i := range l.options.Examples {
 		pod, _ := l.config.examplePod(i)
 		steps = append(steps, step{"pod " + pod, func(ctx context.Context) error { return l.allocate(ctx, i) }})
@@ -82,6 +84,7 @@ func (l *launcher) saveSettings(count int) error {
 	m.Nodes = count
 	m.Ports = l.config.ports
 	m.TLS = m.TLS || l.options.TLS
+	m.Heze = m.Heze || l.options.Heze
 	if l.folder.isNew {
 		m.FundingETH = l.options.initialETH()
 	}
@@ -135,6 +138,8 @@ func (l *launcher) startChain(ctx context.Context) error {
 		FundedETH: l.folder.saved.FundingETH,
 		Faucet:    l.config.faucet.Address,
 		Logger:    slog.New(slog.NewTextHandler(l.console.lines(), &slog.HandlerOptions{Level: slog.LevelWarn})),
+
+		PQContracts: true,
 	})
 	if errors.Is(err, devchain.ErrListen) {
 		return fmt.Errorf("--%s: %w; %s", flagChainPort, err, otherPortAdvice)
