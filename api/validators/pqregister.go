@@ -201,10 +201,8 @@ func (r *registration) withCause(text string, err error) string {
 }
 
 func (r *registration) unreadable(text string, err error) error {
-	if r.call.Barrier() != nil {
-		return err // The client then turns to the new leader.
-	}
-	return problem.New(problem.WrongState, "%s", r.withCause(text, err))
+	// If the cause is a change of the leader, that answer makes the client turn to the new one.
+	return cmp.Or[error](r.call.Barrier(), problem.New(problem.WrongState, "%s", r.withCause(text, err)))
 }
 
 // checkPhase refuses all requests once registration has closed. The contract has the last word,
