@@ -29,8 +29,8 @@ func cachePath(publicKey leanxmss.PublicKey, tree leanxmss.Tree) string {
 	return pathPQCaches + "/" + publicKey.String() + "/" + string(wire.PQTreeOf(tree))
 }
 
-// PutPQCache uploads a cache of a post-quantum key that a validator has. Repeating it is safe. Until
-// the key's trees are stored, only the present leader has the cache.
+// PutPQCache uploads a cache of a validator's post-quantum key. Repeating it is safe. Until the
+// key's trees are stored, only the present leader has the cache.
 func (c *Client) PutPQCache(ctx context.Context, key leanxmss.Key, tree leanxmss.Tree, content []byte) error {
 	q := call{
 		method: http.MethodPut, path: cachePath(key.PublicKey, tree), contentType: wire.PQCacheType, wait: cacheWait,

@@ -75,7 +75,8 @@ func TestBackupCopiesEachCacheOnce(t *testing.T) {
 	elsewhere := filepath.Join(dir, "elsewhere")
 	got = at(cluster).run(t, "backup", "--out", "-", "--stale", "--caches", elsewhere)
 	require.NotZero(t, got.code)
-	require.Contains(t, got.err, "the backup is saved, but not all caches of its post-quantum keys: the cluster lacks 1")
+	require.Contains(t, got.err,
+		"the backup is saved, but not all caches of its post-quantum keys: the cluster lacks 1")
 	_, _, err := backup.Verify(strings.NewReader(got.out), nil)
 	require.NoError(t, err)
 	requireSameFiles(t, names[1:], beside, elsewhere)

@@ -2,17 +2,20 @@ package server
 
 import (
 	"path/filepath"
+	"time"
 
 	"github.com/keysteward/keysteward/node/ethereum/pqcache"
 	"github.com/keysteward/keysteward/node/ethereum/pqfile"
 )
+
+const cacheStartDelay = 3 * time.Second
 
 // addCaches creates the store for the caches of post-quantum keys.
 func (o *options) addCaches(c *components) error {
 	cfg := pqcache.Config{
 		Folder: filepath.Join(o.node.dataDir, pqfile.CacheFolder), Node: c.node, Members: c.link.StreamTransport(),
 		OwnDisk: c.ownDisk, Disks: c.reportedDisks, FolderLost: c.node.FolderLost, IsCurrent: c.freshness.Current,
-		BackupEvery: o.backup.every, Logger: c.log,
+		BackupEvery: o.backup.every, StartDelay: cacheStartDelay, Logger: c.log,
 	}
 	if o.backup.destination != nil {
 		cfg.Backups = o.backup.destination.Below(pqfile.CacheFolder)

@@ -69,7 +69,8 @@ func TestOnlyAnsweringVotersMakeAMajority(t *testing.T) {
 		c.pass(time.Second)
 		require.True(c, a.hasMajority(k))
 		for name, answer := range map[string]http.HandlerFunc{
-			"hangs": hang, "is of 0.12.0": http.NotFound, "is another node": learner.Handlers()[inventoryPath].ServeHTTP,
+			"hangs": hang, "is of 0.12.0": http.NotFound,
+			"is another node": learner.Handlers()[inventoryPath].ServeHTTP,
 		} {
 			b.answerWith(answer)
 			require.False(c, a.hasMajority(k), name)
@@ -80,8 +81,10 @@ func TestOnlyAnsweringVotersMakeAMajority(t *testing.T) {
 func TestBrokenMembersDoNotStopAFetch(t *testing.T) {
 	t.Parallel()
 	for name, content := range map[string]http.HandlerFunc{
-		"hangs":       hang,
-		"sends trash": func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(pqcachetest.Small(9).Cache(xmss)) },
+		"hangs": hang,
+		"sends trash": func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = w.Write(pqcachetest.Small(9).Cache(xmss))
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

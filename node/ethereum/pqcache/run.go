@@ -10,8 +10,9 @@ import (
 )
 
 // Run fetches the caches that this member lacks, checks those that it has, and as the leader copies
-// them to the backups, until the context ends. It only waits while the state has no post-quantum key.
+// them to the backups, until the context ends. Without a post-quantum key, it only waits.
 func (s *Store) Run(ctx context.Context) {
+	sleep.UnlessCalled(ctx, s.cfg.StartDelay, s.wake)
 	for view := s.cfg.Node.View(); !hasKeys(view); view = s.cfg.Node.View() {
 		if !view.WatchPQKeys().Wait(ctx.Done()) {
 			return

@@ -24,7 +24,8 @@ func TestWrongUploadChangesNothing(t *testing.T) {
 		c.pass(time.Second)
 		for _, k := range []pqcachetest.Key{stored, open} {
 			good := k.Cache(xmss)
-			for _, content := range [][]byte{nil, good[:5], good[:len(good)-1], append(k.Cache(xmss), 0), k.Cache(vrf)} {
+			wrong := [][]byte{nil, good[:5], good[:len(good)-1], append(k.Cache(xmss), 0), k.Cache(vrf)}
+			for _, content := range wrong {
 				require.ErrorIs(c, a.upload(k, xmss, content), leanxmss.ErrCache)
 			}
 		}

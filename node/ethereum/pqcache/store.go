@@ -52,7 +52,9 @@ type Config struct {
 	// at the interval BackupEvery.
 	Backups     schedule.Store
 	BackupEvery time.Duration
-	Logger      *slog.Logger
+	// StartDelay keeps the first look at the files out of the node's start, unless a caller waits.
+	StartDelay time.Duration
+	Logger     *slog.Logger
 }
 
 // Store has the caches of one member. It is safe for concurrent use.

@@ -50,17 +50,20 @@ func cacheItems(f *facts.Facts) (items []Item) {
 		}
 		if r.Missing > r.Lost {
 			items = append(items, Item{
-				Kind: CachesMissing, Object: m.ID, Title: m.Name + " lacks caches of post-quantum keys", Grace: cacheGrace,
-				Text:   withReason("It has yet to fetch "+format.Plural(r.Missing-r.Lost, "cache"), r.Problem),
-				Action: "Wait if the number falls. Otherwise enlarge its disk, or repair its link to the other members.",
+				Kind: CachesMissing, Object: m.ID, Grace: cacheGrace,
+				Title: m.Name + " lacks caches of post-quantum keys",
+				Text:  withReason("It has yet to fetch "+format.Plural(r.Missing-r.Lost, "cache"), r.Problem),
+				Action: "Wait if the number falls. " +
+					"Otherwise enlarge its disk, or repair its link to the other members.",
 			})
 		}
 		// A lost cache is missing at the destination too, and has its own item.
 		if r.Unsaved > r.Lost || (r.BackupProblem != "" && r.Lost == 0) {
 			items = append(items, Item{
 				Kind: CachesUnsaved, Title: "The backups lack caches of post-quantum keys", Grace: cacheGrace,
-				Text:    withReason(unsavedText(r.Unsaved), r.BackupProblem),
-				Action:  "Wait if the number falls. Otherwise repair the destination. The leader retries automatically.",
+				Text: withReason(unsavedText(r.Unsaved), r.BackupProblem),
+				Action: "Wait if the number falls. " +
+					"Otherwise repair the destination. The leader retries automatically.",
 				Command: "keysteward backup status",
 			})
 		}

@@ -93,7 +93,7 @@ func (f *backupFlags) downloadCache(ctx context.Context, c *client.Client, file 
 		return err
 	}
 	if !file.isContent(content) {
-		return fmt.Errorf("%w: %s was damaged on its way: repeat the command", client.ErrAnswer, filepath.Base(file.path))
+		return fmt.Errorf("%w: %s was damaged on its way: repeat the command", client.ErrAnswer, file.path)
 	}
 	// Two backups may be written into one folder at the same time.
 	written, err := os.CreateTemp(filepath.Dir(file.path), ".keysteward-backup-*")
