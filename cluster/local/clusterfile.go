@@ -54,8 +54,8 @@ type ClusterChain struct {
 	DepositContract string `json:"depositContract"`
 	ForkVersion     string `json:"forkVersion"`
 	FundedAddress   string `json:"fundedAddress"`
-	// BeaconAPI is the URL of the simulated beacon node, and PQContract is the address of the contract
-	// that registers post-quantum keys. Both are empty without --heze.
+	// BeaconAPI is the URL of the simulated beacon node, and PQContract is the address of the
+	// contract that registers post-quantum keys. Both are empty without --heze.
 	BeaconAPI  string `json:"beaconApi,omitempty"`
 	PQContract string `json:"pqContract,omitempty"`
 }

@@ -20,8 +20,8 @@ const flagHeze = "heze"
 // beaconHeaderTimeout limits how long the simulated beacon node waits for a request.
 const beaconHeaderTimeout = 10 * time.Second
 
-// checkHeze refuses to add the simulation to an existing cluster, whose validators have a withdrawal
-// address from which nobody can send a request.
+// checkHeze refuses to add the simulation to an existing cluster, whose validators have a
+// withdrawal address from which nobody can send a request.
 func (l *launcher) checkHeze() error {
 	if !l.options.Heze || l.folder.isNew || l.folder.saved.Heze {
 		return nil

@@ -31,8 +31,8 @@ func (o *depositOptions) parsePQContract() (common.Address, error) {
 	return address, nil
 }
 
-// addPQChain adds the controller that reads post-quantum requests. It adds none without an execution
-// client and without a beacon node.
+// addPQChain adds the controller that reads post-quantum requests. It adds none without an
+// execution client and without a beacon node.
 func (o *options) addPQChain(c *components, d deposits.Config) (err error) {
 	if len(d.RPC) == 0 && o.beaconAPI == "" {
 		return nil

@@ -70,7 +70,8 @@ func New(cfg Config) *Node {
 		cfg: cfg, perEpoch: uint64(cfg.Clock.SlotsPerEpoch), preset: hezesim.Minimal(int(cfg.Clock.SlotsPerEpoch)),
 		validators: make(map[validator.PublicKey]*stake), byIndex: make(map[uint64]validator.PublicKey),
 		state: hezesim.State{
-			GenesisTime: uint64(cfg.Clock.GenesisTime), ValidatorsRoot: common.HexToHash(cfg.Clock.GenesisValidatorsRoot),
+			GenesisTime:    uint64(cfg.Clock.GenesisTime),
+			ValidatorsRoot: common.HexToHash(cfg.Clock.GenesisValidatorsRoot),
 		},
 	}
 }

@@ -108,7 +108,8 @@ func (n *Node) slotOf(r *http.Request) (slot uint64, exists bool) {
 
 func (n *Node) syncStatus(*http.Request) any {
 	return object{
-		"head_slot": text(n.slot), "sync_distance": "0", "is_syncing": false, "is_optimistic": false, "el_offline": false,
+		"head_slot": text(n.slot), "sync_distance": "0",
+		"is_syncing": false, "is_optimistic": false, "el_offline": false,
 	}
 }
 

@@ -52,8 +52,8 @@ type Config struct {
 	FundedETH uint64
 	// Faucet gets 1,000,000,000 ETH in the genesis block, unless it is the zero address.
 	Faucet common.Address
-	// PQContracts puts the contracts of EIP-8483 into the genesis block of a new chain. A chain that
-	// was created without them stays as it is.
+	// PQContracts puts the contracts of EIP-8483 into the genesis block of a new chain. A chain
+	// that was created without them stays as it is.
 	PQContracts bool
 	// ChainID is the chain ID (EIP-155). It must not be the ID of a public network. 0 means
 	// DefaultChainID.

@@ -10,6 +10,8 @@ import (
 	"github.com/ethereum/go-ethereum/core"
 	"github.com/ethereum/go-ethereum/params"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/ethereum/pqcontracts"
 )
 
 func first(chainID uint64, funded byte) *core.Genesis {
@@ -65,4 +67,16 @@ func TestGethGenesisIsTheSameBlock(t *testing.T) {
 	require.NotNil(t, read.Config.PragueTime)
 	require.Nil(t, read.Config.OsakaTime)
 	require.NotNil(t, first(7777, 1).Config.OsakaTime, "only there")
+}
+
+func TestExistingChainKeepsItsGenesis(t *testing.T) {
+	t.Parallel()
+	for _, had := range []bool{false, true} {
+		dir := t.TempDir()
+		config := Config{PQContracts: !had}
+		require.Equal(t, !had, config.keepingGenesisOf(dir).PQContracts, "the folder is new")
+		require.NoError(t, claimEmpty(dir, marker{PQContracts: had}))
+		_, has := genesis(config.keepingGenesisOf(dir)).Alloc[pqcontracts.Registrations]
+		require.Equal(t, had, has)
+	}
 }

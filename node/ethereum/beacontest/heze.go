@@ -39,8 +39,8 @@ func (s *State) ScheduleHeze(epoch, firstBlock uint64) {
 	s.Spec["HEZE_FORK_EPOCH"] = strconv.FormatUint(epoch, 10)
 }
 
-// FinalizePQ finalizes an epoch whose state has processed the requests of all execution blocks up to
-// latest. logs has all logs of the contract, in order, as chaintest's PQLogs returns them. The
+// FinalizePQ finalizes an epoch whose state has processed the requests of all execution blocks up
+// to latest. logs has all logs of the contract, in order, as chaintest's PQLogs returns them. The
 // validators count with their FinalStatus.
 func (s *State) FinalizePQ(epoch uint64, latest *types.Header, logs []types.Log) {
 	s.FinalizedEpoch = epoch

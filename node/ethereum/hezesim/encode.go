@@ -52,7 +52,8 @@ func (s *State) fields(p Preset) []field {
 	const validators = 3
 	var registrations []byte
 	for _, r := range s.Registrations {
-		registrations = append(registrations, slices.Concat(number(r.Index).content, r.Data[:], number(r.Target).content,
+		registrations = append(registrations, slices.Concat(
+			number(r.Index).content, r.Data[:], number(r.Target).content,
 			binary.LittleEndian.AppendUint16(nil, r.SweepThreshold), number(r.Slot).content)...)
 	}
 	return []field{

@@ -39,8 +39,8 @@ type State struct {
 	Registrations   []Registration
 }
 
-// Process is process_validator_pq_registration_request for the data of a log. find returns nil for a
-// validator that the state lacks.
+// Process is process_validator_pq_registration_request for the data of a log. find returns nil for
+// a validator that the state lacks.
 func (s *State) Process(record [RecordLength]byte, find func(pubkey [48]byte) *Validator) {
 	sender, data := record[:20], [80]byte(record[68:148])
 	v := find([48]byte(record[20:68]))
@@ -51,7 +51,8 @@ func (s *State) Process(record [RecordLength]byte, find func(pubkey [48]byte) *V
 		return
 	}
 	entry := Registration{
-		Index: v.Index, Data: data, Target: v.Index, SweepThreshold: binary.BigEndian.Uint16(record[148:]), Slot: s.Slot,
+		Index: v.Index, Data: data, Target: v.Index, Slot: s.Slot,
+		SweepThreshold: binary.BigEndian.Uint16(record[148:]),
 	}
 	if [32]byte(data[:32]) == [32]byte{} {
 		target := find([48]byte(data[32:]))

@@ -18,7 +18,8 @@ const (
 	// These are numbers of blocks in one request for logs.
 	firstBlocks = 1_000
 	maxBlocks   = 10_000
-	// After growAfter responses with fewer than fewLogs logs, a request covers twice as many blocks.
+	// After growAfter responses with fewer than fewLogs logs, a request covers twice as many
+	// blocks.
 	growAfter = 4
 	fewLogs   = 2_000
 )

@@ -213,7 +213,8 @@ func (r *reader) usableContract() (address common.Address, err error) {
 	return r.execution.address, nil
 }
 
-// checkContractIsKnown fails if Heze has begun, so that there is a contract, but its logs are unread.
+// checkContractIsKnown fails if Heze has begun, so that there is a contract, but its logs are
+// unread.
 func (r *reader) checkContractIsKnown() error {
 	if r.execution == nil || !r.finality.hezeHasBegun {
 		return nil

@@ -1,5 +1,5 @@
-// Package pqchain is the leader's controller that reads the requests of EIP-8483 from the chain. The
-// contract's logs show what was sent, and the finalized beacon state shows what counts.
+// Package pqchain is the leader's controller that reads the requests of EIP-8483 from the chain.
+// The contract's logs show what was sent, and the finalized beacon state shows what counts.
 //
 // It keeps nothing on disk. Each leader reads the logs again, and compares the result with the
 // replicated rows, so a crash or a restore needs no recovery.
@@ -59,7 +59,8 @@ type Config struct {
 	Beacon *beaconapi.Config
 	// SchedulesHeze must send no request.
 	SchedulesHeze func() bool
-	// Poll is the pause between two readings of the logs while a request is on its way. 0 means 12 s.
+	// Poll is the pause between two readings of the logs while a request is on its way. 0 means 12
+	// s.
 	Poll time.Duration
 	// Logger and Metrics are optional.
 	Logger  *slog.Logger

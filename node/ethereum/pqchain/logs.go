@@ -131,7 +131,8 @@ func (x *logIndex) update(
 	if err := x.extend(ctx, c, s); err != nil {
 		return err
 	}
-	// Before Heze the two numbers are equal. A client that has dropped receipts may report no error.
+	// Before Heze the two numbers are equal. A client that has dropped receipts may report no
+	// error.
 	if found := len(x.marks); !queued.Big().IsInt64() || queued.Big().Int64() > int64(found) {
 		*x = *newLogIndex(x.address)
 		return fmt.Errorf("execution client %s has %d logs of the contract %s, which has queued %s requests: "+

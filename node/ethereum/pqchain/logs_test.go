@@ -229,6 +229,7 @@ func TestQueueIsEmptiedByTheFirstBlockOfHeze(t *testing.T) {
 		s.growTo(block)
 		tail, err := s.chain.Client.StorageAt(t.Context(), s.contract, common.Hash{31: 3}, nil)
 		require.NoError(t, err)
-		require.EqualValues(t, 1-tail[31], s.reader.execution.counted.dequeuedBy(block, chaintest.BogotaBlock, maxPerBlock))
+		dequeued := s.reader.execution.counted.dequeuedBy(block, chaintest.BogotaBlock, maxPerBlock)
+		require.EqualValues(t, 1-tail[31], dequeued)
 	}
 }

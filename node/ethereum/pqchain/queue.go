@@ -13,8 +13,8 @@ import (
 
 // A request reaches the beacon state in three steps, and only after the last can it be called
 // ignored. It waits in the contract's queue, which no block before Heze empties. A block then takes
-// it out, with at most 1,023 others. And the beacon block after that one processes it (EIP-7732), so
-// a state says by its latest_block_hash, and not by its slot, which requests it has.
+// it out, with at most 1,023 others. And the beacon block after that one processes it (EIP-7732),
+// so a state says by its latest_block_hash, and not by its slot, which requests it has.
 
 // maxPerBlock is MAX_VALIDATOR_PQ_REGISTRATION_REQUESTS_PER_BLOCK.
 const maxPerBlock = 1024

@@ -24,8 +24,8 @@ type reader struct {
 	proposalErr error
 
 	history chain.HistoryChecker
-	// hezeContract is the last address that an execution client has named. It outlasts a failover to
-	// a client that names none.
+	// hezeContract is the last address that an execution client has named. It outlasts a failover
+	// to a client that names none.
 	hezeContract common.Address
 	logs         map[common.Address]*logIndex
 	// execution is nil unless this round has read all logs. executionErr then says why, if there is
@@ -38,7 +38,8 @@ type reader struct {
 	finality finality
 	// seen has validators of the head state. All were looked up after the finalized state was read.
 	seen map[validator.PublicKey]headValidator
-	// names has the public keys of the validators that the finalized state has named by their index.
+	// names has the public keys of the validators that the finalized state has named by their
+	// index.
 	names map[uint64]validator.PublicKey
 	// state is nil until the finalized state has been read.
 	state *finalState

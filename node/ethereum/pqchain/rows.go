@@ -25,7 +25,8 @@ type observation struct {
 	isOnlyLog bool
 	// isInState is true if row.Registered comes from the state that this leader has read.
 	isInState bool
-	// lacksRegistration is true if that state has a registration of the validator that was not kept.
+	// lacksRegistration is true if that state has a registration of the validator that was not
+	// kept.
 	lacksRegistration bool
 }
 

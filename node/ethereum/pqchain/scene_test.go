@@ -37,8 +37,8 @@ const (
 
 const statePath = "/debug/beacon/states/finalized"
 
-// scene has a chain with the real contracts, a beacon node, and a cluster's state. A block's time is
-// its number, and Heze begins with chaintest.BogotaBlock, which is the start of epoch 1.
+// scene has a chain with the real contracts, a beacon node, and a cluster's state. A block's time
+// is its number, and Heze begins with chaintest.BogotaBlock, which is the start of epoch 1.
 type scene struct {
 	*statetest.Cluster
 

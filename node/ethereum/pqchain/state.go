@@ -17,7 +17,8 @@ const (
 	// statePeriod is the time between two readings of the finalized state while a request is open,
 	// and no logs say when it has arrived.
 	statePeriod = 6 * time.Hour
-	// After a failed reading, the pause grows from one to maxStatePauses times beaconapi.Config.Every.
+	// After a failed reading, the pause grows from one to maxStatePauses times
+	// beaconapi.Config.Every.
 	maxStatePauses = 8
 	// maxValidatorIndex limits the memory that a faulty beacon node can claim.
 	maxValidatorIndex = 1 << 28
@@ -45,8 +46,8 @@ type finalState struct {
 	readAt time.Time
 	// latestBlock has the hash LatestBlockHash. It is nil until the execution client was asked.
 	latestBlock *chain.Block
-	// registered has the indexes of all validators with a registration. entries has the registrations
-	// of those that mattered to the cluster.
+	// registered has the indexes of all validators with a registration. entries has the
+	// registrations of those that mattered to the cluster.
 	registered beaconapi.Bits
 	entries    map[uint64]beaconapi.PQRegistration
 	keys       []registeredKey

@@ -257,13 +257,15 @@ func TestFaultyBeaconNodeDecidesNothing(t *testing.T) {
 	s.beacon.Set(func(n *beacontest.Node) { n.IgnoreRules = true })
 	healthy, heze := s.beacon.State, *s.beacon.Heze
 	for want, fault := range map[string]func(*beacontest.Node){
-		"it is syncing":            func(n *beacontest.Node) { n.Syncing = true },
-		"has not verified":         func(n *beacontest.Node) { n.Optimistic = true },
-		"chain ID 1,":              func(n *beacontest.Node) { n.Network.ChainID = 1 },
-		"validators root":          func(n *beacontest.Node) { n.Heze.ValidatorsRoot[0] = 1 },
-		"has only finalized":       func(n *beacontest.Node) { n.Heze.Slot++ },
-		"Heze has changed":         func(n *beacontest.Node) { n.Heze.Preset.PayloadCommittee++ },
-		"serves the debug routes":  func(n *beacontest.Node) { n.Intercept = beacontest.Refuse(statePath, http.StatusNotFound) },
+		"it is syncing":      func(n *beacontest.Node) { n.Syncing = true },
+		"has not verified":   func(n *beacontest.Node) { n.Optimistic = true },
+		"chain ID 1,":        func(n *beacontest.Node) { n.Network.ChainID = 1 },
+		"validators root":    func(n *beacontest.Node) { n.Heze.ValidatorsRoot[0] = 1 },
+		"has only finalized": func(n *beacontest.Node) { n.Heze.Slot++ },
+		"Heze has changed":   func(n *beacontest.Node) { n.Heze.Preset.PayloadCommittee++ },
+		"serves the debug routes": func(n *beacontest.Node) {
+			n.Intercept = beacontest.Refuse(statePath, http.StatusNotFound)
+		},
 		"the state ends before":    spoil(func(body string) string { return body[:len(body)-100] }),
 		"or its registrations":     asJSON("validator_pq_registrations", "renamed"),
 		"lacks a field":            asJSON("target_index", "renamed"),
@@ -335,7 +337,8 @@ func TestHangingStateIsAbandonedAndNotRetriedAtOnce(t *testing.T) {
 	require.Equal(t, 1, s.reader.stateFailures)
 }
 
-// patientTransport lets only the request for the hanging state time out, however slow the machine is.
+// patientTransport lets only the request for the hanging state time out, however slow the machine
+// is.
 type patientTransport struct{ *http.Transport }
 
 func (p patientTransport) RoundTrip(r *http.Request) (*http.Response, error) {

@@ -15,8 +15,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// headValidator is a validator of the head state. A validator that it lacks is in no finalized state
-// either, and an index never changes.
+// headValidator is a validator of the head state. A validator that it lacks is in no finalized
+// state either, and an index never changes.
 type headValidator struct {
 	exists    bool
 	index     uint64

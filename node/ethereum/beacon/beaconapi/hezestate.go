@@ -18,8 +18,8 @@ const (
 	mediaSSZ           = "application/octet-stream"
 	// maxStateBytes is several times the size of mainnet's state as JSON.
 	maxStateBytes = 8 << 30
-	// A beacon node may need a minute to load a state, and sends hundreds of megabytes. These are the
-	// limits of a pause and of the whole response, in multiples of Config.Timeout.
+	// A beacon node may need a minute to load a state, and sends hundreds of megabytes. These are
+	// the limits of a pause and of the whole response, in multiples of Config.Timeout.
 	statePauseTimeouts = 4
 	stateTimeouts      = 60
 )
@@ -55,7 +55,8 @@ func (c *Client) ReadFinalizedRegistrations(
 	if err != nil {
 		return state, fmt.Errorf("request %s to beacon node %s failed: %w", finalizedStatePath, c.Origin, err)
 	}
-	// SSZ has no flags that say whether a state is verified and finalized, so the node is asked again.
+	// SSZ has no flags that say whether a state is verified and finalized, so the node is asked
+	// again.
 	genesis, err := c.readGenesis(ctx)
 	if err != nil {
 		return state, err

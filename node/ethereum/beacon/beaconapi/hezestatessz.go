@@ -16,7 +16,8 @@ const (
 	sszCheckpoint     = sszNumber + sszRoot
 	sszBuilderPayment = 52
 	sszRegistration   = 106
-	// sszStateStart covers genesis_time, genesis_validators_root, slot, fork and latest_block_header.
+	// sszStateStart covers genesis_time, genesis_validators_root, slot, fork and
+	// latest_block_header.
 	sszStateStart = 176
 )
 
