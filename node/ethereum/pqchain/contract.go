@@ -55,6 +55,12 @@ func (e *execution) indexes() []*logIndex {
 	return append([]*logIndex{e.counted}, e.others...)
 }
 
+// hasLogsOf is false for a nil execution.
+func (e *execution) hasLogsOf(pubkey validator.PublicKey) bool {
+	hasLogs := func(x *logIndex) bool { return x != nil && len(x.followed[pubkey]) > 0 }
+	return e != nil && (hasLogs(e.counted) || slices.ContainsFunc(e.others, hasLogs))
+}
+
 type forkConfig struct {
 	SystemContracts map[string]common.Address `json:"systemContracts"`
 }

@@ -140,13 +140,13 @@ func TestFaultyExecutionClientChangesNothing(t *testing.T) {
 	s.chain.Backend.Commit()
 	s.round()
 	for want, fault := range map[string]func(*chaintest.Front){
-		"has 0 logs":       func(f *chaintest.Front) { f.Forget(func(*types.Log) bool { return false }) },
-		"keeps the receip": func(f *chaintest.Front) { f.Prune(2) },
-		"has no list":      replace("eth_getLogs", "null"),
-		"has chain ID 1,":  replace("eth_chainId", `"0x1"`),
-		"it is syncing":    replace("eth_syncing", `{"currentBlock":"0x2","highestBlock":"0x99"}`),
-		"lacks the state":  replace("eth_getCode", "null"),
-		"eth_config":       replace("eth_config", "7"),
+		"has 0 logs":         func(f *chaintest.Front) { f.Forget(func(*types.Log) bool { return false }) },
+		"keeps the receipts": func(f *chaintest.Front) { f.Prune(2) },
+		"has no list":        replace("eth_getLogs", "null"),
+		"has chain ID 1,":    replace("eth_chainId", `"0x1"`),
+		"it is syncing":      replace("eth_syncing", `{"currentBlock":"0x2","highestBlock":"0x99"}`),
+		"lacks the state":    replace("eth_getCode", "null"),
+		"eth_config":         replace("eth_config", "7"),
 		"refuses the logs": func(f *chaintest.Front) {
 			f.Refusing(func(call chaintest.Call) bool { return call.Method == "eth_getLogs" })
 		},

@@ -73,9 +73,10 @@ func (r *reader) record(ctx context.Context, d demand, mayAskBeacon bool) (found
 // observeOwn leaves out the keys of which neither the state nor the chain has anything.
 func (r *reader) observeOwn(view *fsm.View) (own []*observation) {
 	for k := range view.Keys(nil) {
-		o := r.observe(view, validator.PublicKey(k.GetPubkey()), false)
-		if o.stored != nil || o.lacksRegistration || o.hasChanged() {
-			own = append(own, o)
+		pubkey := validator.PublicKey(k.GetPubkey())
+		isRegistered := r.state != nil && k.GetValidatorStatus() != "" && r.state.registered.Has(k.GetValidatorIndex())
+		if isRegistered || r.execution.hasLogsOf(pubkey) || view.PQValidator(pubkey[:]) != nil {
+			own = append(own, r.observe(view, pubkey, false))
 		}
 	}
 	return own

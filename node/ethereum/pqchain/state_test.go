@@ -266,10 +266,10 @@ func TestFaultyBeaconNodeDecidesNothing(t *testing.T) {
 		"serves the debug routes": func(n *beacontest.Node) {
 			n.Intercept = beacontest.Refuse(statePath, http.StatusNotFound)
 		},
-		"the state ends before":    spoil(func(body string) string { return body[:len(body)-100] }),
-		"or its registrations":     asJSON("validator_pq_registrations", "renamed"),
-		"lacks a field":            asJSON("target_index", "renamed"),
-		"its response does not sa": asJSON(`"execution_optimistic":false`, `"execution_optimistic":true`),
+		"the state ends before": spoil(func(body string) string { return body[:len(body)-100] }),
+		"or its registrations":  asJSON("validator_pq_registrations", "renamed"),
+		"lacks a field":         asJSON("target_index", "renamed"),
+		"does not say":          asJSON(`"execution_optimistic":false`, `"execution_optimistic":true`),
 		"a second registration": func(n *beacontest.Node) {
 			n.Heze.Registrations = slices.Repeat(n.Heze.Registrations, 2)
 		},
@@ -278,7 +278,10 @@ func TestFaultyBeaconNodeDecidesNothing(t *testing.T) {
 				n.ExecutionOffline = n.ExecutionOffline || strings.HasSuffix(q.Path, statePath)
 			}
 		},
-		"lacks block": func(n *beacontest.Node) { n.Heze.LatestBlockHash[0]++; n.Heze.Registrations = nil },
+		"lacks block": func(n *beacontest.Node) {
+			n.Heze.LatestBlockHash[0]++
+			n.Heze.Registrations = nil
+		},
 	} {
 		s.beacon.Set(fault)
 		s.newLeader()
