@@ -17,7 +17,9 @@ const pqChainWork = 10 * time.Minute
 // still need. A target and its sources belong in one call. Repeating it sends nothing twice. A dry
 // run changes nothing, and returns no calldata.
 func (c *Client) IssuePQRequests(ctx context.Context, body wire.PQRegistration, dryRun bool) (wire.PQRequests, error) {
-	request := call{method: http.MethodPost, path: "/v1/pq/requests", json: body, wait: 5 * beaconWait, work: pqChainWork}
+	request := call{
+		method: http.MethodPost, path: "/v1/pq/requests", json: body, wait: 5 * beaconWait, work: pqChainWork,
+	}
 	if dryRun {
 		request.query = url.Values{"dryRun": {"true"}}
 	}

@@ -105,6 +105,8 @@ func newRegistry(t *testing.T) *registry {
 
 func (r *registry) pubkey(i int) []byte { return unhex(r.T, r.keys[i]) }
 
+func (r *registry) account(i int) int64 { return int64(r.node.View().Key(r.pubkey(i)).GetIndex()) }
+
 func (r *registry) storeKey(pubkey []byte, k registeredKey) {
 	r.node.Must(fsmpb.NewCommand(&fsmpb.AssignPQKeys{Keys: []*fsmpb.PQKey{{
 		Parameter: k.key.PublicKey[:20], Pubkey: pubkey, Scheme: fsm.PQScheme, ChainId: apitest.ChainID,
@@ -176,12 +178,11 @@ func (r *registry) UsersOf(context.Context, []leanxmss.Parameter) (map[leanxmss.
 // plan gives the first two validators keys, and consolidates the others into the first. The sources
 // come first, which the server must correct.
 func (r *registry) plan() wire.PQRegistration {
-	account := func(i int) int64 { return int64(r.node.View().Key(r.pubkey(i)).GetIndex()) }
 	return wire.PQRegistration{Plan: wire.PQPlan{ChainID: apitest.ChainID, Entries: []wire.PQPlanEntry{
 		{Pubkey: r.keys[2], Target: r.keys[0]},
 		{Pubkey: r.keys[3], Target: r.keys[0]},
-		{Pubkey: r.keys[0], Account: account(0), SweepThreshold: 97},
-		{Pubkey: r.keys[1], Account: account(1)},
+		{Pubkey: r.keys[0], Account: r.account(0), SweepThreshold: 97},
+		{Pubkey: r.keys[1], Account: r.account(1)},
 	}}}
 }
 
@@ -277,7 +278,7 @@ func TestConsolidationNeedsATargetThatCanTakeIt(t *testing.T) {
 	r.requireOutcomes(r.plan(), "on-chain", "issued", "issued", "another withdrawal address")
 
 	unbuilt := r.plan()
-	unbuilt.Plan.Entries = []wire.PQPlanEntry{{Pubkey: r.keys[3], Account: int64(r.node.View().Key(r.pubkey(3)).GetIndex())}}
+	unbuilt.Plan.Entries = []wire.PQPlanEntry{{Pubkey: r.keys[3], Account: r.account(3)}}
 	r.requireOutcomes(unbuilt, "pq build")
 	unbuilt.Send = true
 	r.requireOutcomes(unbuilt, "--out")
@@ -376,8 +377,8 @@ func TestTwoOperatorsSendEachPQRequestOnce(t *testing.T) {
 func TestPoolAdminRegistersOnlyHerPool(t *testing.T) {
 	t.Parallel()
 	r := newRegistry(t)
-	r.admin(http.MethodPut, "/v1/pools/a", `{"namespaces":["a"],"payer":"external","withdrawalAddress":"`+apitest.Account.Hex()+`"}`,
-		http.StatusOK)
+	r.admin(http.MethodPut, "/v1/pools/a",
+		`{"namespaces":["a"],"payer":"external","withdrawalAddress":"`+apitest.Account.Hex()+`"}`, http.StatusOK)
 	r.requireFails(r.plan(), "does not exist", r.ofPool("a"))
 	owner := r.ofPool("default")
 	body := r.plan()

@@ -51,8 +51,8 @@ type orderEntry struct {
 // issuePQRequests lets the funding account send the requests of a plan, or returns them for the
 // owners' wallets.
 //
-// A consolidation does not count toward the daily limit of exits. Its stake keeps its owner and goes
-// on validating, whereas a limit that made it miss the deadline would exit the validator.
+// A consolidation does not count toward the daily limit of exits. Its stake keeps its owner and
+// goes on validating, whereas a limit that made it miss the deadline would exit the validator.
 func (s *Service) issuePQRequests(c *httpserver.Call, body wire.PQRegistration) (httpserver.Answer, error) {
 	dryRun, err := c.Flag("dryRun")
 	if err != nil {
@@ -111,7 +111,7 @@ func (r *registration) readPlan() error {
 		r.entries = append(r.entries, &orderEntry{order: order})
 		r.byPubkey[string(order.GetPubkey())] = r.entries[i]
 	}
-	slices.SortStableFunc(r.entries, func(a, b *orderEntry) int { return cmp.Compare(len(a.target()), len(b.target())) })
+	slices.SortStableFunc(r.entries, func(a, b *orderEntry) int { return len(a.target()) - len(b.target()) })
 	return nil
 }
 

@@ -27,7 +27,8 @@ func (s *Service) changeStake(c *httpserver.Call, body wire.StakeOperation) (htt
 			"expected 1 to 100 letters, digits, dots, hyphens and underscores, starting with a letter or digit")
 	}
 	if pqChangeID.MatchString(id) {
-		return httpserver.Answer{}, problem.BadField("id", "%s is reserved for post-quantum requests: choose another", id)
+		return httpserver.Answer{}, problem.BadField("id",
+			"%s is reserved for post-quantum requests: choose another", id)
 	}
 	op, err := parseOperation(body)
 	if err != nil {

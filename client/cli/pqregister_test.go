@@ -110,7 +110,9 @@ func TestRegisterWritesAFileForEachOwner(t *testing.T) {
 	require.Len(t, r.issued, 2)
 	require.Len(t, r.issued[1], 399, "a target's sources stay together")
 	for name, want := range map[string]int{
-		"r.json": 1199, "r-" + ownerOfSource(sourceKey(0, 1)) + ".json": 399, "r-" + ownerOfSource(sourceKey(0, 3)) + ".json": 400,
+		"r.json": 1199,
+		"r-" + ownerOfSource(sourceKey(0, 1)) + ".json": 399,
+		"r-" + ownerOfSource(sourceKey(0, 3)) + ".json": 400,
 	} {
 		content, err := os.ReadFile(filepath.Join(folder, name))
 		require.NoError(t, err)

@@ -25,9 +25,9 @@ import (
 	"github.com/keysteward/keysteward/node/textfile/texttest"
 )
 
-// officialRequests has the SHA-256 of the calldata that eth-xmss-vrf 0.8.0 gives for the development
-// chain, with keys of 65,536 leaves and slots and proofs at leaf 0. The first two validators are of
-// the cluster's mnemonic, and the third is imported.
+// officialRequests has the SHA-256 of the calldata that eth-xmss-vrf 0.8.0 gives for the
+// development chain, with keys of 65,536 leaves and slots and proofs at leaf 0. The first two
+// validators are of the cluster's mnemonic, and the third is imported.
 var officialRequests = []struct{ pubkey, sha256 string }{
 	{
 		"0xb384f767d964e100c8a9b21018d08c25ffebae268b3ab6d610353897541971726dbfc3c7463884c68a531515aab94c87",
@@ -57,7 +57,8 @@ func startOwnedTestnet(t *testing.T) *ownedTestnet {
 	account, err := keystore.StoreKey(t.TempDir(), "password", 2, 1)
 	require.NoError(t, err)
 	chain, err := devchain.Start(t.Context(), devchain.Config{
-		Dir: t.TempDir(), RPCAddr: "127.0.0.1:0", Funded: account.Address, Period: 250 * time.Millisecond, PQContracts: true,
+		Dir: t.TempDir(), RPCAddr: "127.0.0.1:0", Funded: account.Address,
+		Period: 250 * time.Millisecond, PQContracts: true,
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, chain.Close()) })
@@ -66,7 +67,8 @@ func startOwnedTestnet(t *testing.T) *ownedTestnet {
 		ForkVersion: [4]byte{0x10, 0, 0, 0x38}, GenesisValidatorsRoot: [32]byte{0x5a},
 	})
 	for _, request := range officialRequests {
-		node.Stake(common.FromHex(request.pubkey), "active_ongoing").Credentials = validator.AddressCredentials(account.Address)
+		v := node.Stake(common.FromHex(request.pubkey), "active_ongoing")
+		v.Credentials = validator.AddressCredentials(account.Address)
 	}
 	node.Set(func(n *beacontest.Node) {
 		n.GenesisTime = time.Now().Unix()
@@ -143,7 +145,8 @@ func TestRequestsEqualThoseOfTheOfficialLibraryAndAreSentOnce(t *testing.T) {
 
 	n.command("pq", "register", plan, "--yes", "--wait", "--timeout", "1m")
 	require.Contains(t, n.command("pq", "register", plan), "3 already on the chain")
-	require.Contains(t, n.command("deposits", "changes"), "register the post-quantum key of "+officialRequests[2].pubkey)
+	require.Contains(t, n.command("deposits", "changes"),
+		"register the post-quantum key of "+officialRequests[2].pubkey)
 	client, err := ethclient.Dial(n.chain.RPC())
 	require.NoError(t, err)
 	defer client.Close()

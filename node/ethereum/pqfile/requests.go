@@ -119,7 +119,9 @@ func (f *Requests) Encode() ([]byte, error) {
 }
 
 func (r *Request) toJSON() requestJSON {
-	e := requestJSON{Role: requestOfValidator, Pubkey: r.Pubkey.String(), Calldata: "0x" + hex.EncodeToString(r.Calldata())}
+	e := requestJSON{
+		Role: requestOfValidator, Pubkey: r.Pubkey.String(), Calldata: "0x" + hex.EncodeToString(r.Calldata()),
+	}
 	if r.Target != nil {
 		e.Target = r.Target.String()
 		return e

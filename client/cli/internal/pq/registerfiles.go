@@ -39,13 +39,14 @@ type requestsFile struct {
 
 func (f requestsFile) describe() string {
 	if f.Owner == "" {
-		return fmt.Sprintf("%s: %s of several owners; no single wallet can send it", f.Name, describeRequests(f.requests))
+		return fmt.Sprintf("%s: %s of several owners; no single wallet can send it",
+			f.Name, describeRequests(f.requests))
 	}
 	return fmt.Sprintf("%s: %s, to be sent from %s", f.Name, describeRequests(f.requests), f.Owner)
 }
 
-// filesFor returns the file of --out, which has all requests. Staker Console takes only those of the
-// connected wallet, so several owners each get a file too.
+// filesFor returns the file of --out, which has all requests. Staker Console takes only those of
+// the connected wallet, so several owners each get a file too.
 func (r *registerRun) filesFor(requests []wire.PQRequestResult) ([]requestsFile, error) {
 	// Keys come before consolidations. The order is the same however the plan was split into calls.
 	inPlan := make(map[string]int, len(r.plan.Entries))

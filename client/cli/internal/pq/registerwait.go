@@ -28,7 +28,8 @@ func (r *registerRun) awaitTransactions() error {
 		r.meter.Show("transactions finalized", i, len(open))
 		change, err := r.awaitTransaction(ctx, q.StakeChange)
 		if err != nil {
-			return fmt.Errorf("%w: %w; the cluster goes on sending: see keysteward pq list", client.ErrOutcomeUnknown, err)
+			return fmt.Errorf("%w: %w; the cluster goes on sending: see keysteward pq list",
+				client.ErrOutcomeUnknown, err)
 		}
 		q.Outcome = wire.PQOutcomeOnChain
 		if change.State != wire.StakeChangeStateFinal {
@@ -41,7 +42,8 @@ func (r *registerRun) awaitTransactions() error {
 func (r *registerRun) awaitTransaction(ctx context.Context, id string) (wire.StakeChange, error) {
 	for shown := ""; ; {
 		change, err := r.client.StakeChange(ctx, id)
-		if err != nil || (change.State != wire.StakeChangeStatePlanned && change.State != wire.StakeChangeStatePending) {
+		isOpen := change.State == wire.StakeChangeStatePlanned || change.State == wire.StakeChangeStatePending
+		if err != nil || !isOpen {
 			return change, err
 		}
 		if change.Reason != shown && change.Reason != "" {
