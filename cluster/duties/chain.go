@@ -58,6 +58,14 @@ func (c Chain) SyncMessage(slot int64) []byte {
 		c.forkInfoJSON(), fakeRoot("block", slot, 0), slot)
 }
 
+// PayloadVote is the request to sign a vote on a slot's payload, a duty from the Gloas fork on.
+func (c Chain) PayloadVote(slot int64) []byte {
+	return fmt.Appendf(nil,
+		`{"type":"PAYLOAD_ATTESTATION_MESSAGE",%s,"payload_attestation_message":{"beacon_block_root":"%s",`+
+			`"slot":"%d","payload_present":true,"blob_data_available":true}}`,
+		c.forkInfoJSON(), fakeRoot("block", slot, 0), slot)
+}
+
 // SelectionProof returns the request to sign a selection proof. That signature determines whether a
 // validator aggregates in a slot.
 func (c Chain) SelectionProof(slot int64) []byte {

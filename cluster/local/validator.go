@@ -91,6 +91,8 @@ type exampleValidator struct {
 	out    io.Writer
 	// pollsKeys means that the validator asks the signer for its keys in every slot.
 	pollsKeys bool
+	// votesOnPayloads is set after the Gloas fork, where a pod without such votes counts as outdated.
+	votesOnPayloads bool
 }
 
 // ValidatorPod is the state that an example validator keeps across restarts.
@@ -120,7 +122,7 @@ func openValidator(ctx context.Context, dir, name string, out io.Writer) (*examp
 	if err != nil {
 		return nil, err
 	}
-	v := &exampleValidator{chain: cluster.Beacon, out: out}
+	v := &exampleValidator{chain: cluster.Beacon, out: out, votesOnPayloads: cluster.Chain.BeaconAPI != ""}
 	if err := json.Unmarshal([]byte(text), &v.ValidatorPod); err != nil {
 		return nil, fmt.Errorf("read %s: %w", path, err)
 	}
@@ -214,5 +216,11 @@ func (v *exampleValidator) attest(ctx context.Context, slot int64, key string) {
 		fmt.Fprintf(v.out, "slot %d: %s: missed after %v: %v\n", slot, key[:10], took, err)
 	default:
 		fmt.Fprintf(v.out, "slot %d: %s: attested in %v: %s…\n", slot, key[:10], took, signature[:18])
+		if !v.votesOnPayloads {
+			return
+		}
+		if _, err := v.signer.Sign(ctx, key, v.chain.PayloadVote(slot)); err != nil {
+			fmt.Fprintf(v.out, "%s: no vote on the payload of slot %d: %v\n", key[:10], slot, err)
+		}
 	}
 }

@@ -131,7 +131,9 @@ func (r *registerRun) pass(entries []pqfile.Entry, dryRun bool) error {
 	}
 	r.report = registerReport{}
 	for _, batch := range inGroups(entries, wire.MaxBatchKeys) {
-		r.meter.Show(label, len(r.report.Requests), len(entries))
+		if done := len(r.report.Requests); done > 0 {
+			r.meter.Show(label, done, len(entries))
+		}
 		answer, err := r.client.IssuePQRequests(r.cmd.Context(), wire.PQRegistration{
 			Plan: wirePlan(pqfile.Plan{ChainID: r.plan.ChainID, Entries: batch}), Send: r.out == "", Replace: r.replace,
 		}, dryRun)
