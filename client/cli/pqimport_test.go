@@ -99,6 +99,14 @@ func TestPQImportCanBeLeftOut(t *testing.T) {
 	require.Len(t, cluster.Imported(), 1)
 }
 
+func TestPQImportWarnsOfAHistoryWithoutItsKeystore(t *testing.T) {
+	t.Parallel()
+	k, bls := theOwnKey(t), foreignKey(t, 1)
+	dir := k.folder(t, bls.PublicKey(), pqFiles{ownBLSKeystore: encrypted(t, bls), ownKeystore: nil})
+	got := at(clienttest.Start(t, 1)).completes(t, "keys", "import", dir)
+	require.Contains(t, got.err, k.Key.PublicKey.String()+", is not imported")
+}
+
 func TestPQImportRefusesAPrunedKeyOnAPublicNetwork(t *testing.T) {
 	t.Parallel()
 	k, err := buildOwnKey('a', 1)

@@ -105,12 +105,15 @@ func TestRestoreNamesDiscardedSecretsBeforeItAsks(t *testing.T) {
 	file, _ := backupFile(t)
 	path := writeFile(t, string(file))
 	cluster, _, _ := restores(t, func(w http.ResponseWriter) {
-		writeAnswer(w, wire.RestoredBackup{DiscardedImports: &[]string{"0xab"}})
+		writeAnswer(w, wire.RestoredBackup{
+			DiscardedImports: &[]string{"0xab"}, DiscardedAccountSeeds: &[]string{"0xcd"},
+		})
 	})
 	sh := at(cluster)
 	sh.terminal = true
 	sh.stdin = strings.NewReader("restore\n")
-	require.Regexp(t, "(?s)imported key 0xab.*save them: keysteward backup.*Type restore.*imported key 0xab",
+	require.Regexp(t,
+		"(?s)imported key 0xab.*post-quantum key of key 0xcd.*save them: keysteward backup.*Type restore.*imported key 0xab",
 		sh.run(t, "restore", path).err)
 }
 

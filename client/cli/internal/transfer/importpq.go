@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 
@@ -83,11 +84,29 @@ func (p *pqImport) check(ctx context.Context, files *keystore.Inventory, passwor
 	}
 	switch {
 	case err == nil:
+		p.warnOfOtherHistories()
 		return nil
 	case len(files.Found) > 0:
 		return fmt.Errorf("%w; nothing was imported: --bls-only imports only the other keys", err)
 	}
 	return fmt.Errorf("%w; nothing was imported", err)
+}
+
+// warnOfOtherHistories names the keys whose leaves and signatures the import cannot store.
+func (p *pqImport) warnOfOtherHistories() {
+	others := maps.Clone(p.histories)
+	for _, k := range p.keys {
+		delete(others, k.Key.PublicKey)
+	}
+	var names []string
+	for key := range others {
+		names = append(names, key.String())
+	}
+	if len(names) > 0 {
+		p.warnings = append(p.warnings, fmt.Sprintf(
+			"the history of %s, such as %s, is not imported: add their keystores to the folder",
+			format.Plural(len(names), "post-quantum key"), slices.Min(names)))
+	}
 }
 
 func (p *pqImport) send(ctx context.Context, dryRun bool) ([]wire.PQImportResult, error) {
