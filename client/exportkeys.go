@@ -62,7 +62,8 @@ func (c *Client) ExportKeys(ctx context.Context, keys []validator.PublicKey, opt
 		return nil, err
 	}
 	set.Pauses = answer.Pauses
-	set.PostQuantum, err = openPQKeys(private, wire.SeedExportInfo(clusterID, options.ID), answer, options.PostQuantumKeys)
+	seedInfo := wire.SeedExportInfo(clusterID, options.ID)
+	set.PostQuantum, err = openPQKeys(private, seedInfo, answer, options.PostQuantumKeys)
 	if err != nil {
 		set.Zero()
 		return nil, err

@@ -25,10 +25,10 @@ type MovedPQKey struct {
 	Seed *leanxmss.AccountSeed
 }
 
-// ImportPQKeys encrypts the account seeds for the leader and imports them. It returns the result for
-// each key, in the same order. A refusal of one key can keep others out, so check all with dryRun
-// first. Afterwards each key needs its caches. Repeating the call is safe. The caller zeroes the
-// seeds.
+// ImportPQKeys encrypts the account seeds for the leader and imports them. It returns the result
+// for each key, in the same order. A refusal of one key can keep others out, so check all with
+// dryRun first. Afterwards each key needs its caches. Repeating the call is safe. The caller zeroes
+// the seeds.
 func (c *Client) ImportPQKeys(ctx context.Context, keys []MovedPQKey, dryRun bool) ([]wire.PQImportResult, error) {
 	var results []wire.PQImportResult
 	var batch []wire.PQKeyFiles

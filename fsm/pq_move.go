@@ -22,7 +22,8 @@ func (v *View) hasPQKeyWith(validator *fsmpb.Key, applies func(*fsmpb.PQKey) boo
 }
 
 // PQKeysToExport returns the post-quantum keys that a validator may need elsewhere, and whose seeds
-// the cluster has. That is its present key, unless it was only assigned, and any that the chain has.
+// the cluster has. That is its present key, unless it was only assigned, and any that the chain
+// has.
 func (v *View) PQKeysToExport(pubkey []byte) (keys []*fsmpb.PQKey) {
 	for k := range v.PQKeysOf(pubkey) {
 		isInUse := !k.GetReplaced() && (k.GetTrees() != nil || hasSealedSeed(k))
@@ -47,8 +48,8 @@ func (v *View) HasUnexportedSeed(exported *fsmpb.Key) bool {
 	})
 }
 
-// MayLackLeaves reports whether the key was exported, and its validator has returned without it. The
-// key may have signed at leaves that the cluster does not know.
+// MayLackLeaves reports whether the key was exported, and its validator has returned without it.
+// The key may have signed at leaves that the cluster does not know.
 func (v *View) MayLackLeaves(k *fsmpb.PQKey) bool {
 	return k.GetExportId() != "" && !isExported(v.Key(k.GetPubkey()))
 }
@@ -75,7 +76,8 @@ func (w pqTxn) markExported(pubkey []byte, c *fsmpb.ExportKeys) {
 		k.ExportId = ""
 		if slices.ContainsFunc(c.GetPqParameters(), func(p []byte) bool { return bytes.Equal(p, k.GetParameter()) }) {
 			k.ExportId = c.GetExportId()
-			w.record(auditaction.PQExport, hexName(pubkey), "key "+hexName(k.GetParameter())+", export "+k.GetExportId())
+			w.record(auditaction.PQExport, hexName(pubkey),
+				"key "+hexName(k.GetParameter())+", export "+k.GetExportId())
 		}
 		w.putPQKey(k)
 	}

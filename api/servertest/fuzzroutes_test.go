@@ -231,7 +231,8 @@ func routeSeeds(f *testing.F) (seeds []string) {
 			strings.Repeat("ab", 40) + `"}`,
 		"POST /v1/keys/erase": `{"pubkeys":["0x` + strings.Repeat("ab", 48) + `"]}`,
 		"POST /v1/pq/imports": strings.TrimSuffix(sealedBody, "}") + `,"keys":[{"chainId":1,"logLeaves":32,` +
-			`"logSlots":32,"publicKey":"0x` + strings.Repeat("ab", 40) + `","vrfRoot":"0x` + strings.Repeat("ab", 40) + `"}]}`,
+			`"logSlots":32,"publicKey":"0x` + strings.Repeat("ab", 40) + `","vrfRoot":"0x` +
+			strings.Repeat("ab", 40) + `"}]}`,
 		"POST /v1/pq/export-previews":    `{"pubkeys":["0x` + strings.Repeat("ab", 48) + `"]}`,
 		"POST /v1/keys/missing-deposits": `{"pubkeys":["0x` + strings.Repeat("ab", 48) + `"]}`,
 		"POST /v1/keys/export-history":   `{"pubkeys":["0x` + strings.Repeat("ab", 48) + `"]}`,

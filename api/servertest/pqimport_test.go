@@ -21,7 +21,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// pqImportOf returns the body that imports a key for a validator, and sends the seed of that letter.
+// pqImportOf returns the body that imports a key for a validator, and sends the seed of that
+// letter.
 func (h *harness) pqImportOf(pubkey validator.PublicKey, sentLetter byte) string {
 	h.Helper()
 	seed, err := leanxmss.AccountSeedFromBytes(bytes.Repeat([]byte{'a'}, leanxmss.SeedLength))
@@ -71,7 +72,8 @@ func TestPQImportNeedsTheSeedAndThePool(t *testing.T) {
 		read[wire.PQImportResults](t, post("b", 'a')).Keys)
 	require.Nil(t, h.node.View().PQKeyOf(pubkey[:]))
 
-	require.Equal(t, []wire.PQImportResult{{Pubkey: pubkey.String()}}, read[wire.PQImportResults](t, post("a", 'a')).Keys)
+	require.Equal(t, []wire.PQImportResult{{Pubkey: pubkey.String()}},
+		read[wire.PQImportResults](t, post("a", 'a')).Keys)
 	require.EqualValues(t, 1, h.node.View().PQKeyOf(pubkey[:]).GetProofLeaf())
 }
 

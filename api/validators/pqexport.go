@@ -121,7 +121,8 @@ func (s *Service) filesOfExport(view *fsm.View, export *fsmpb.ExportKeys) ([]wir
 			},
 		}
 		for _, r := range k.GetUsedLeaves() {
-			files.History.Used = append(files.History.Used, signinghistory.LeafRange{First: r.GetFirst(), Last: r.GetLast()})
+			files.History.Used = append(files.History.Used,
+				signinghistory.LeafRange{First: r.GetFirst(), Last: r.GetLast()})
 		}
 		if k.GetAccount() != nil {
 			files.Path = new(pq.PathOf(k))
@@ -137,5 +138,6 @@ func (s *Service) filesOfExport(view *fsm.View, export *fsmpb.ExportKeys) ([]wir
 
 // thresholdOf returns the sweep threshold of the validator's request, or 0 if it has none.
 func thresholdOf(view *fsm.View, k *fsmpb.PQKey) uint16 {
-	return uint16(view.ExpectedPQRequest(view.PQValidator(k.GetPubkey())).GetSweepThreshold()) //nolint:gosec // two bytes
+	request := view.ExpectedPQRequest(view.PQValidator(k.GetPubkey()))
+	return uint16(request.GetSweepThreshold()) //nolint:gosec // two bytes
 }

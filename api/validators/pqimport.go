@@ -175,7 +175,8 @@ func (s *Service) judgePQKey(c *httpserver.Call, view *fsm.View, k *importedPQKe
 func (s *Service) refusePQKey(view *fsm.View, k *importedPQKey) string {
 	owner := view.Key(k.pubkey)
 	trees := view.PQKey(k.Key.PublicKey[:]).GetTrees()
-	sameRoots := bytes.Equal(trees.GetPublicKey(), k.Key.PublicKey[:]) && bytes.Equal(trees.GetVrfRoot(), k.Key.VRFRoot[:])
+	sameRoots := bytes.Equal(trees.GetPublicKey(), k.Key.PublicKey[:]) &&
+		bytes.Equal(trees.GetVrfRoot(), k.Key.VRFRoot[:])
 	switch {
 	case trees != nil && !sameRoots:
 		return "the cluster has a key from the same seed with other roots, so one of two machines is faulty: " +

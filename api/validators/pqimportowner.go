@@ -11,8 +11,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/leanxmss"
 )
 
-// findUsers finds the validators that have sent or registered each key. It asks the chain only about
-// keys that the state has not bound to a validator.
+// findUsers finds the validators that have sent or registered each key. It asks the chain only
+// about keys that the state has not bound to a validator.
 func (s *Service) findUsers(c *httpserver.Call, keys []*importedPQKey) error {
 	var unbound []leanxmss.Parameter
 	for _, k := range keys {

@@ -121,7 +121,7 @@ func keysToPlan(c *httpserver.Call, view *fsm.View, body wire.PQPlanRequest) (ke
 
 // chainToPlan returns the chain ID, or why this cluster cannot plan.
 func (s *Service) chainToPlan(view *fsm.View) (uint64, error) {
-	chainID := view.Network().GetChainId()
+	chainID := s.pqChainID(view)
 	if chainID == 0 && s.cfg.Stakes != nil {
 		chainID = s.cfg.Stakes.Network.ChainID
 	}

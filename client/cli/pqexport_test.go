@@ -27,7 +27,8 @@ func TestPQExportCanBeImportedElsewhere(t *testing.T) {
 			t.Parallel()
 			cluster, pubkey := withPQValidator(t)
 			sh, out := at(cluster), filepath.Join(t.TempDir(), "out")
-			sh.completes(t, "keys", "import", k.folder(t, pubkey, pqFiles{ownHistory: k.history(t, 0, usedLeaves(7, 9))}))
+			sh.completes(t, "keys", "import",
+				k.folder(t, pubkey, pqFiles{ownHistory: k.history(t, 0, usedLeaves(7, 9))}))
 			for range 2 {
 				sh.completes(t, exportTo(out, pubkey, "--layout", layout)...)
 			}
@@ -35,7 +36,8 @@ func TestPQExportCanBeImportedElsewhere(t *testing.T) {
 			require.Equal(t, k.Key, opened.Key)
 			require.Equal(t, usedLeaves(ownProofLeaf, ownProofLeaf, 7, 9).Used, history.Used)
 			require.NotZero(t, history.Attestation.Target, "the pod can have signed")
-			for pattern, want := range map[string]bool{"*.xmsscache": true, "*.vrfcache": true, "*.json": layout != "teku"} {
+			exists := map[string]bool{"*.xmsscache": true, "*.vrfcache": true, "*.json": layout != "teku"}
+			for pattern, want := range exists {
 				names, _ := filepath.Glob(filepath.Join(out, transfer.PQFolder, pattern))
 				require.Equal(t, want, len(names) > 0, pattern)
 			}
@@ -148,7 +150,8 @@ func TestPQImportStoresTheHistorysSignatures(t *testing.T) {
 	signed := usedLeaves(6, 8)
 	signed.Block = &signinghistory.Block{Slot: 4321}
 	signed.Attestation = &signinghistory.Attestation{Source: 120, Target: 123}
-	at(cluster).completes(t, "keys", "import", k.folder(t, bls.PublicKey(), pqFiles{ownHistory: k.history(t, 0, signed)}))
+	at(cluster).completes(t, "keys", "import",
+		k.folder(t, bls.PublicKey(), pqFiles{ownHistory: k.history(t, 0, signed)}))
 	slot, target := cluster.HighestSigned(bls.PublicKey())
 	require.EqualValues(t, 4321, slot)
 	require.EqualValues(t, 123, target)

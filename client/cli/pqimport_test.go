@@ -156,7 +156,8 @@ func TestPQImportAsksTheChainForTheValidator(t *testing.T) {
 	sh.refusesWith(t, "so it is outdated", "keys", "import",
 		k.folder(t, pubkey, pqFiles{ownRegistration: nil, ownHistory: k.history(t, 0, usedLeaves())}))
 	sh.completes(t, "keys", "import", bare)
-	sh.refusesWith(t, "the cluster has this key for validator "+pubkey.String(), "keys", "import", k.folder(t, other, nil))
+	sh.refusesWith(t, "the cluster has this key for validator "+pubkey.String(),
+		"keys", "import", k.folder(t, other, nil))
 }
 
 func TestPQImportKeepsTheRegisteredKey(t *testing.T) {

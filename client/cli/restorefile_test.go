@@ -113,7 +113,8 @@ func TestRestoreNamesDiscardedSecretsBeforeItAsks(t *testing.T) {
 	sh.terminal = true
 	sh.stdin = strings.NewReader("restore\n")
 	require.Regexp(t,
-		"(?s)imported key 0xab.*post-quantum key of key 0xcd.*save them: keysteward backup.*Type restore.*imported key 0xab",
+		"(?s)imported key 0xab.*post-quantum key of key 0xcd.*save them: keysteward backup.*"+
+			"Type restore.*imported key 0xab",
 		sh.run(t, "restore", path).err)
 }
 

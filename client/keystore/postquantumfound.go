@@ -17,8 +17,8 @@ type FoundPostQuantum struct {
 	caches map[leanxmss.Tree]finder.Source
 }
 
-// Open decrypts the keystore, and chooses its password as [OpenAll] does. It accepts every chain and
-// size, so the caller checks those. The caller zeroes the seed.
+// Open decrypts the keystore, and chooses its password as [OpenAll] does. It accepts every chain
+// and size, so the caller checks those. The caller zeroes the seed.
 func (f FoundPostQuantum) Open(common Password) (keystore PostQuantum, seed *leanxmss.AccountSeed, err error) {
 	if f.found.key == nil {
 		return keystore, nil, fmt.Errorf("%w: not a result of Find", ErrKeystore)

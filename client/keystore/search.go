@@ -49,8 +49,8 @@ type Skipped struct {
 	PublicKey validator.PublicKey
 }
 
-// History is a file, or an entry in a file, that looks like a record of signatures, such as slashing
-// protection (EIP-3076). It has not been validated.
+// History is a file, or an entry in a file, that looks like a record of signatures, such as
+// slashing protection (EIP-3076). It has not been validated.
 type History struct {
 	// File is a path in the same form as Found.File.
 	File string

@@ -21,8 +21,8 @@ const (
 	KindSeed = "seed"
 	// KindKey is the kind of a validator key, whose ID is its public key in hexadecimal.
 	KindKey = "key"
-	// KindAccountSeed is the kind of an imported post-quantum key's account seed. Its ID is the first
-	// 20 bytes of the public key in hexadecimal.
+	// KindAccountSeed is the kind of an imported post-quantum key's account seed. Its ID is the
+	// first 20 bytes of the public key in hexadecimal.
 	KindAccountSeed = "account-seed"
 	// SeedID is the ID of the cluster's only seed.
 	SeedID = "0"

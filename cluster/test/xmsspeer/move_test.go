@@ -74,7 +74,9 @@ func writePeersKey(t *testing.T, peer *Peer, dir string, pubkey validator.Public
 	t.Logf("account seed %x", secret)
 	key := leanxmss.Key{Size: leanxmss.Size{XMSS: 8, VRF: 8}}
 	for tree, root := range map[leanxmss.Tree][]byte{leanxmss.XMSS: key.PublicKey[:], leanxmss.VRF: key.VRFRoot[:]} {
-		built, err := peer.Call(Request{Operation: "build", Tree: tree.String(), Seed: TreeSeed(secret, tree), Levels: 8})
+		built, err := peer.Call(Request{
+			Operation: "build", Tree: tree.String(), Seed: TreeSeed(secret, tree), Levels: 8,
+		})
 		require.NoError(t, err)
 		copy(root, built.Root)
 	}
@@ -96,7 +98,8 @@ func writePeersKey(t *testing.T, peer *Peer, dir string, pubkey validator.Public
 	require.NoError(t, err)
 	password, err := keystore.RandomPassword(rand.Reader)
 	require.NoError(t, err)
-	encrypted, err := keystore.EncryptPostQuantum(seed, key, clienttest.ChainID, nil, password, keystore.PBKDF2, rand.Reader)
+	encrypted, err := keystore.EncryptPostQuantum(
+		seed, key, clienttest.ChainID, nil, password, keystore.PBKDF2, rand.Reader)
 	require.NoError(t, err)
 	write("keystore-1.json", func() ([]byte, error) { return json.Marshal(encrypted) })
 	write("keystore-1.txt", func() ([]byte, error) { return password.Reveal(), nil })

@@ -143,8 +143,8 @@ func (f *checkFlags) open(ctx context.Context, dir string, warnings io.Writer) (
 }
 
 // rows decrypts the BLS keystores, and returns one result for each key or file, in the form of an
-// import report. It also decrypts the key shares of distributed validators, although an import would
-// refuse them.
+// import report. It also decrypts the key shares of distributed validators, although an import
+// would refuse them.
 func (f *checkFlags) rows(ctx context.Context, files keystore.Inventory, warnings io.Writer) ([]importRow, error) {
 	for _, one := range files.Found {
 		if one.Share {

@@ -226,7 +226,8 @@ func (f *exportKeysFlags) export(
 
 // retire gets the secrets of the keys. The caller zeroes them.
 func (f *exportKeysFlags) retire(
-	cmd *cobra.Command, a *kit.App, c *client.Client, folder *keyfolder.Claimed, pq *pqExport, keys []validator.PublicKey,
+	cmd *cobra.Command, a *kit.App, c *client.Client, folder *keyfolder.Claimed, pq *pqExport,
+	keys []validator.PublicKey,
 ) (set *client.KeySet, err error) {
 	if !f.blsOnly {
 		m := a.Meter(cmd.ErrOrStderr(), f.Quiet)
@@ -246,12 +247,15 @@ func (f *exportKeysFlags) retire(
 	}
 	if err != nil {
 		return nil, fmt.Errorf(
-			"%w; the keys may be retired already: keep the folder %s, which is needed to repeat the command", err, f.out)
+			"%w; the keys may be retired already: keep the folder %s, which is needed to repeat the command",
+			err, f.out)
 	}
 	return set, nil
 }
 
-func (f *exportKeysFlags) writePostQuantum(cmd *cobra.Command, a *kit.App, pq *pqExport, keys []client.MovedPQKey) error {
+func (f *exportKeysFlags) writePostQuantum(
+	cmd *cobra.Command, a *kit.App, pq *pqExport, keys []client.MovedPQKey,
+) error {
 	if len(keys) == 0 {
 		return nil
 	}

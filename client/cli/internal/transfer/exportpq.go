@@ -26,8 +26,8 @@ import (
 const (
 	// PQFolder is the folder of an export that has the post-quantum keys.
 	PQFolder = "post-quantum"
-	// downloadFolder has the caches until the keys are retired. Package keystore ignores a name with
-	// this beginning, so the export's folder still counts as empty.
+	// downloadFolder has the caches until the keys are retired. Package keystore ignores a name
+	// with this beginning, so the export's folder still counts as empty.
 	downloadFolder = keystore.PodUIDFile + ".caches"
 )
 

@@ -110,7 +110,8 @@ func (p *pqImport) warnOfOtherHistories() {
 }
 
 func (p *pqImport) send(ctx context.Context, dryRun bool) ([]wire.PQImportResult, error) {
-	return p.client.ImportPQKeys(ctx, kit.Each(p.keys, func(k *pqKey) client.MovedPQKey { return k.MovedPQKey }), dryRun)
+	keys := kit.Each(p.keys, func(k *pqKey) client.MovedPQKey { return k.MovedPQKey })
+	return p.client.ImportPQKeys(ctx, keys, dryRun)
 }
 
 // checkWithCluster accepts a key whose validator may come with the BLS keystores.

@@ -254,8 +254,8 @@ func (k *pqKey) checkCache(tree leanxmss.Tree, cache *leanxmss.Cache) error {
 	return err
 }
 
-// checkPQFolder opens the post-quantum keys as an import does, and returns their sorted public keys.
-// It builds no cache.
+// checkPQFolder opens the post-quantum keys as an import does, and returns their sorted public
+// keys. It builds no cache.
 func checkPQFolder(ctx context.Context, files *keystore.Inventory, password keystore.Password) ([]string, error) {
 	p, err := openPQFolder(ctx, files, password, func(int) {})
 	defer p.zero()

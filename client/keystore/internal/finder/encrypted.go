@@ -32,7 +32,7 @@ func (d *document) recognizeEncrypted(o object, password any) {
 		return
 	}
 	if o.text("version") != "4" {
-		d.addOther(d.nextEntryName(), Damaged, "unsupported keystore: expected version 4 (EIP-2335)")
+		d.addOther(d.nextEntryName(), Damaged, "unsupported keystore: expected version 4 (EIP-2335) or 5 (ERC-8519)")
 		return
 	}
 	if ciphertext(o) == "" {
