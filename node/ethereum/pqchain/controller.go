@@ -114,7 +114,7 @@ func New(cfg Config) (c *Controller, err error) {
 	cfg.Poll = cmp.Or(cfg.Poll, defaultPoll)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	c = &Controller{cfg: cfg, wake: make(chan struct{}, 1), up: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Namespace: "keysteward", Name: "pq_chain_up",
+		Name: "keysteward_pq_chain_up",
 		Help: "1 if the last reading of post-quantum requests from the chain was complete.",
 	}, nil)}
 	if len(cfg.RPC) > 0 {
