@@ -290,7 +290,10 @@ func firstUnusedLeaf(history []*fsmpb.LeafRange, known *fsmpb.PQKey) (leaf uint3
 
 // HasLeaf reports whether one of the ranges has the leaf.
 func HasLeaf(ranges []*fsmpb.LeafRange, leaf uint32) bool {
-	return slices.ContainsFunc(ranges, func(r *fsmpb.LeafRange) bool { return r.GetFirst() <= leaf && leaf <= r.GetLast() })
+	return slices.ContainsFunc(
+		ranges,
+		func(r *fsmpb.LeafRange) bool { return r.GetFirst() <= leaf && leaf <= r.GetLast() },
+	)
 }
 
 // mergeLeaves returns new ascending ranges that do not touch, with all leaves of the lists.

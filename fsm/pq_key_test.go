@@ -78,7 +78,11 @@ func TestRequestedPQKeyIsReplacedOnlyByTheChainsKey(t *testing.T) {
 	own := importOfPQKey(a, "the owner's")
 	r.refused(WrongState, own)
 
-	r.ok(&fsmpb.ObservePQRequests{Validators: []*fsmpb.PQValidator{{Pubkey: a, Registered: requestFor(own.GetKey(), 0)}}})
+	r.ok(
+		&fsmpb.ObservePQRequests{
+			Validators: []*fsmpb.PQValidator{{Pubkey: a, Registered: requestFor(own.GetKey(), 0)}},
+		},
+	)
 	r.ok(own)
 	require.Equal(t, own.GetKey().GetParameter(), r.View().PQKeyOf(a).GetParameter())
 	r.refused(WrongState, assignmentOf(derivedPQKey(r.View(), a, 1)))
@@ -145,7 +149,12 @@ func TestHoldOnPaymentsDoesNotDelayAPQRequest(t *testing.T) {
 	require.NotNil(t, r.View().StopOf(r.account()))
 
 	c := &fsmpb.IssuePQRequests{
-		Orders: []*fsmpb.PQOrder{{Pubkey: a, Request: requestFor(k, 0)}}, ChainId: 1, Account: funding, Contract: pqContract,
+		Orders: []*fsmpb.PQOrder{
+			{Pubkey: a, Request: requestFor(k, 0)},
+		},
+		ChainId:  1,
+		Account:  funding,
+		Contract: pqContract,
 	}
 	r.refused(WrongState, c)
 	r.ok(&fsmpb.ObservePQRequests{Chain: &fsmpb.PQChain{Contract: pqContract}})

@@ -180,7 +180,11 @@ func (v *View) refuseOrder(c *fsmpb.IssuePQRequests, o *fsmpb.PQOrder, earlier m
 	ofTarget := cmp.Or(earlier[string(request.GetTarget())], v.ExpectedPQRequest(targetRow))
 	if sends {
 		// Nobody may ever send a file.
-		ofTarget = cmp.Or(earlier[string(request.GetTarget())], v.PQRequestInFlight(targetRow), PQRequestOnChain(targetRow))
+		ofTarget = cmp.Or(
+			earlier[string(request.GetTarget())],
+			v.PQRequestInFlight(targetRow),
+			PQRequestOnChain(targetRow),
+		)
 	}
 	return v.refuseTarget(k, request.GetTarget(), ofTarget)
 }

@@ -26,9 +26,21 @@ var brokenPQRules = map[string]brokenRule{
 	"stakes keep their owner":  {"pq_request.go", "!bytes.Equal(v.OwnerOf(target), v.OwnerOf(source))", "false"},
 	"replacing needs an order": {"pq_request.go", "case replaces && !c.GetReplace():", "case replaces && false:"},
 	"files are on their way":   {"pq_request.go", " || isOther(PQRequestInFile(row))", ""},
-	"unread blocks count":      {"pq_request.go", "isOpenChange(s) || isUnread", "isOpenChange(s) || (isUnread && false)"},
-	"no request is sent twice": {"pq_request.go", "case proto.Equal(request, PQRequestOnChain(v.PQValidator(pubkey))):", "case false:"},
-	"restores keep files":      {"restore_rewind.go", "w.keepPQRequests(old, sameCluster)", "w.keepPQRequests(old, false)"},
+	"unread blocks count": {
+		"pq_request.go",
+		"isOpenChange(s) || isUnread",
+		"isOpenChange(s) || (isUnread && false)",
+	},
+	"no request is sent twice": {
+		"pq_request.go",
+		"case proto.Equal(request, PQRequestOnChain(v.PQValidator(pubkey))):",
+		"case false:",
+	},
+	"restores keep files": {
+		"restore_rewind.go",
+		"w.keepPQRequests(old, sameCluster)",
+		"w.keepPQRequests(old, false)",
+	},
 }
 
 var (
@@ -165,7 +177,10 @@ func (w *pqWorld) try(body proto.Message) Result {
 	}
 	for k := range w.r.View().PQKeys() {
 		id := string(k.GetParameter())
-		w.forbid(w.validatorOfKey[id] != "" && w.validatorOfKey[id] != string(k.GetPubkey()), "a key has two validators")
+		w.forbid(
+			w.validatorOfKey[id] != "" && w.validatorOfKey[id] != string(k.GetPubkey()),
+			"a key has two validators",
+		)
 		w.validatorOfKey[id] = string(k.GetPubkey())
 	}
 	return result
@@ -335,7 +350,10 @@ func (w *pqWorld) restore() {
 		id := string(was.GetParameter())
 		w.hasSecret[id] = isDerivedPQKey(was) || w.secretsOfBackup[id]
 		for _, r := range was.GetUsedLeaves() {
-			w.forbid(!HasLeaf(w.r.View().PQKey(was.GetParameter()).GetUsedLeaves(), r.GetLast()), "a leaf is unused again")
+			w.forbid(
+				!HasLeaf(w.r.View().PQKey(was.GetParameter()).GetUsedLeaves(), r.GetLast()),
+				"a leaf is unused again",
+			)
 		}
 	}
 }

@@ -295,7 +295,11 @@ var tableStakeChanges = declare(tableSpec[*fsmpb.StakeChange]{
 		{indexChangesOfKey, nil, func(s *fsmpb.StakeChange) []byte {
 			return slices.Concat(s.GetOperation().GetPubkey(), []byte(s.GetId()))
 		}},
-		{indexOpenChanges, func(s *fsmpb.StakeChange) bool { return isOpenChange(s) && !isPlannedPQ(s) }, changeByAgeKey},
+		{
+			indexOpenChanges,
+			func(s *fsmpb.StakeChange) bool { return isOpenChange(s) && !isPlannedPQ(s) },
+			changeByAgeKey,
+		},
 		{indexPlannedPQ, isPlannedPQ, func(s *fsmpb.StakeChange) []byte { return []byte(s.GetId()) }},
 		{indexAwaitsVerdict, awaitsVerdict, changeByAgeKey},
 		{indexTopUps, isSignedTopUp, changeByAgeKey},

@@ -249,7 +249,10 @@ func routeSeeds(f *testing.F) (seeds []string) {
 			"ab",
 			48,
 		) + `"}]}`,
-		"POST /v1/pq/requests":                   `{"plan":{"chainId":1337,"entries":[{"pubkey":"0x` + strings.Repeat("ab", 48) + `"}]}}`,
+		"POST /v1/pq/requests": `{"plan":{"chainId":1337,"entries":[{"pubkey":"0x` + strings.Repeat(
+			"ab",
+			48,
+		) + `"}]}}`,
 		"POST /v1/keys/preview-compounding":      `{"pubkeys":["0x` + strings.Repeat("ab", 48) + `"]}`,
 		"POST /v1/pq/plans":                      `{"pool":"default","consolidate":true}`,
 		"POST /v1/keys/confirm-chain":            `{"all":true}`,

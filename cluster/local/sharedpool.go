@@ -82,7 +82,12 @@ func runInPool(ctx, stop context.Context, dir, pool, name string, out io.Writer)
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	go func() { end(proxy.Serve(stop, listener)) }()
-	v := &exampleValidator{chain: cluster.Beacon, out: out, pollsKeys: true, votesOnPayloads: cluster.Chain.BeaconAPI != ""}
+	v := &exampleValidator{
+		chain:           cluster.Beacon,
+		out:             out,
+		pollsKeys:       true,
+		votesOnPayloads: cluster.Chain.BeaconAPI != "",
+	}
 	v.signer = duties.New([]string{"http://" + listener.Addr().String()}, "", "", nil)
 	defer v.signer.Close()
 	v.run(ctx)

@@ -53,7 +53,11 @@ func RequestOf(data []byte, sweepThreshold uint16) *fsmpb.PQRequest {
 	if zeros := dataLength - pubkeyLength; bytes.Equal(data[:zeros], make([]byte, zeros)) {
 		return &fsmpb.PQRequest{Target: data[zeros:]}
 	}
-	return &fsmpb.PQRequest{PublicKey: data[:keyLength], VrfRoot: data[keyLength:], SweepThreshold: uint32(sweepThreshold)}
+	return &fsmpb.PQRequest{
+		PublicKey:      data[:keyLength],
+		VrfRoot:        data[keyLength:],
+		SweepThreshold: uint32(sweepThreshold),
+	}
 }
 
 // KeyOf returns the public part of a key that has its trees.

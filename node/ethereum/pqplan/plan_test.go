@@ -83,25 +83,33 @@ func TestPlans(t *testing.T) {
 		"a large pod is split": {inPods(300, 200), consolidating, []string{"0:255@8164", "255:245@7844"}, 0},
 		"one 0x02 makes the group compound": {
 			with(plain(3), func(v []Validator) { v[2].Stake = Stake{100 * gweiPerETH, true} }),
-			Options{true, 500}, []string{"2:3@500"}, 0,
+			Options{true, 500},
+			[]string{"2:3@500"},
+			0,
 		},
 		"the target is one that a pod runs": {
 			with(plain(3), func(v []Validator) { v[1].Pod = "a" }), consolidating, []string{"1:3@97"}, 0,
 		},
 		"a started key is preferred, but not kept": {
 			with(plain(3), func(v []Validator) { v[1].Key, v[2].Key = Started, Started }),
-			consolidating, []string{"1:3@97"}, 0,
+			consolidating,
+			[]string{"1:3@97"},
+			0,
 		},
 		"built keys are used before another is built": {
 			with(inPods(2, 300), func(v []Validator) { v[0].Key, v[1].Key = Built, Built }),
-			consolidating, []string{"0:255@8164", "1:47@1505"}, 0,
+			consolidating,
+			[]string{"0:255@8164", "1:47@1505"},
+			0,
 		},
 		"a validator before its activation is a source": {
 			with(plain(3), func(v []Validator) { v[0].Active = false }), consolidating, []string{"1:3@97"}, 0,
 		},
 		"without an active validator each needs a key": {
 			with(plain(2), func(v []Validator) { v[0].Active, v[1].Active = false, false }),
-			consolidating, []string{"0:1@0", "1:1@0"}, 0,
+			consolidating,
+			[]string{"0:1@0", "1:1@0"},
+			0,
 		},
 		"a pending consolidation raises the threshold only above the default": {
 			with(plain(2), func(v []Validator) {
@@ -109,7 +117,9 @@ func TestPlans(t *testing.T) {
 				v[0].receive(64 * gweiPerETH)
 				v[1].receive(2048 * gweiPerETH)
 			}),
-			Options{}, []string{"0:1@0", "1:1@2083"}, 0,
+			Options{},
+			[]string{"0:1@0", "1:1@2083"},
+			0,
 		},
 		"a requested threshold is filled, not raised": {
 			with(plain(5), func(v []Validator) { registered(v, 97) }), consolidating, []string{"0:3@97", "3:2@65"}, 0,
@@ -119,14 +129,18 @@ func TestPlans(t *testing.T) {
 				registered(v, 65)
 				v[1].Request, v[2].Request = into(0), into(0)
 			}),
-			Options{}, []string{"0:3@97"}, 1,
+			Options{},
+			[]string{"0:3@97"},
+			1,
 		},
 		"rewards alone replace nothing": {
 			with(plain(2), func(v []Validator) {
 				registered(v, 64)
 				v[1].Request = into(0)
 			}),
-			consolidating, []string{"0:2@64"}, 0,
+			consolidating,
+			[]string{"0:2@64"},
+			0,
 		},
 		"sources that no threshold covers leave": {
 			with(plain(257), func(v []Validator) {
@@ -135,18 +149,24 @@ func TestPlans(t *testing.T) {
 				}
 				registered(v, 8192)
 			}),
-			consolidating, []string{"0:255@8192", "255:2@65"}, 2,
+			consolidating,
+			[]string{"0:255@8192", "255:2@65"},
+			2,
 		},
 		"a consolidation into another pool is replaced": {
 			with(plain(2), func(v []Validator) { v[1].Pool, v[1].Request = 1, into(0) }),
-			consolidating, []string{"0:1@0", "1:1@0"}, 1,
+			consolidating,
+			[]string{"0:1@0", "1:1@0"},
+			1,
 		},
 		"only a faulty request for a target outside the plan is replaced": {
 			with(plain(2), func(v []Validator) {
 				v[0].Request, v[1].Request = into(9), into(9)
 				v[1].Request.Faulty = true
 			}),
-			consolidating, []string{"1:1@0"}, 1,
+			consolidating,
+			[]string{"1:1@0"},
+			1,
 		},
 	} {
 		p := New(c.validators, c.options)

@@ -23,16 +23,19 @@ func TestItemsAboutCaches(t *testing.T) {
 			pqcache.Report{Missing: 2, Problem: "disk is full"}, []*Kind{CachesMissing}, "2 caches.*full",
 		},
 		"a majority": {
-			pqcache.Report{Missing: 2, WithoutMajority: 1}, []*Kind{CachesMissing, CachesMissing},
+			pqcache.Report{Missing: 2, WithoutMajority: 1},
+			[]*Kind{CachesMissing, CachesMissing},
 			"voters lacks 1 cache",
 		},
 		"lost before a request": {
 			pqcache.Report{Missing: 1, WithoutMajority: 1, Lost: 1, LostExample: []byte{0xab}},
-			[]*Kind{CachesMissing}, "validator 0xab",
+			[]*Kind{CachesMissing},
+			"validator 0xab",
 		},
 		"lost after a request": {
 			pqcache.Report{Missing: 1, WithoutMajority: 1, Lost: 1, LostRequested: 1, Unsaved: 1, BackupProblem: "x"},
-			[]*Kind{CachesLost}, "cannot sign",
+			[]*Kind{CachesLost},
+			"cannot sign",
 		},
 		"unwritable": {pqcache.Report{Unsaved: 4, BackupProblem: "denied"}, []*Kind{CachesUnsaved}, "4.*denied"},
 		"unreadable": {pqcache.Report{BackupProblem: "denied"}, []*Kind{CachesUnsaved}, "cannot check"},
