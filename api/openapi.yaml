@@ -6262,6 +6262,7 @@ components:
         consolidate: {type: boolean}
         targetEth: {type: integer, minimum: 0, maximum: 8192, description: "The most that a target holds with its unswept rewards, from 32. The default is 8,192."}
         allowContracts: {type: boolean, description: Confirms that withdrawal addresses that are contracts can send consolidations.}
+        anew: {type: boolean, description: "Keeps no consolidation, even if the chain has it."}
     PQPlanResult:
       type: object
       additionalProperties: false
@@ -6284,7 +6285,7 @@ components:
         cacheBytes: {type: integer, format: int64, description: "The caches of the keys to build, on each member."}
         registrations: {type: integer, format: int64, description: Requests for a key that are still to be sent.}
         consolidations: {type: integer, format: int64, description: Requests for a consolidation that are still to be sent.}
-        replacements: {type: integer, format: int64, description: How many of all these replace a request that would not work.}
+        replacements: {type: integer, format: int64, description: How many of all these replace another request.}
         gas: {type: integer, format: int64, description: The most gas that these requests need.}
         laterGas: {type: integer, format: int64, description: The same once the contract's initial queue has drained.}
     PQLeftOut:

@@ -158,3 +158,34 @@ func TestSeedIsReencryptedUnlessItWasErased(t *testing.T) {
 	require.Equal(t, Resealed(0), r.ok(late))
 	r.requireSeedsErased(key)
 }
+
+func TestOnlyItsHistoryMakesAnExportedKeyCompleteAgain(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	key := r.addValidator(0, "", customer)
+	r.confirm(key, 0)
+	r.ok(seedImport(key, 'a'))
+	mayLackLeaves := func() bool { return r.View().MayLackLeaves(r.View().PQKeyOf(key)) }
+	r.exportWithSeeds("e", key)
+	r.exportAs("e", key)
+	require.False(t, mayLackLeaves(), "the export can be repeated")
+	r.importFree(key)
+	require.True(t, mayLackLeaves())
+	r.exportAs("f", key)
+	require.True(t, mayLackLeaves())
+	r.ok(seedImport(key, 'a'))
+	require.False(t, mayLackLeaves())
+}
+
+func TestRequestedKeyOfTheSeedLeavesBeforeAnErasure(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	key := r.addValidator(0, "", customer)
+	r.confirm(key, 0)
+	r.writePQRequest(key, requestFor(r.buildPQKey(key, 0), 0))
+	r.exportAs("e", key)
+	r.requireErasureRefused("pq-seed-unexported", erasureOf(key, "e"))
+	r.exportWithSeeds("e", key)
+	require.Equal(t, []uint32{0, proofLeaves - 1}, leavesOf(r.View().PQKeyOf(key)))
+	r.ok(erasureOf(key, "e"))
+}

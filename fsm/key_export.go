@@ -18,9 +18,9 @@ func (w keyTxn) exportKeys(c *fsmpb.ExportKeys) Result {
 	}
 	retired := newRetirement()
 	for _, pubkey := range c.GetPubkeys() {
+		w.pq().markExported(pubkey, c)
 		w.retireExported(retired, w.key(pubkey), c.GetExportId())
 		w.recordExport(w.key(pubkey), c.GetExportId())
-		w.pq().markExported(pubkey, c)
 	}
 	w.detachRetiredKeys(retired)
 	w.assignKeys()

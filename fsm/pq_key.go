@@ -82,6 +82,12 @@ func PQAccountOf(k *fsmpb.Key) (account uint64, known bool) {
 	if !k.GetImported() && k.GetIndex() < otherAccounts {
 		return k.GetIndex(), true
 	}
+	return PQAccountByValidatorIndex(k)
+}
+
+// PQAccountByValidatorIndex returns the account that a validator has in a cluster that imported it.
+// A cluster that later finds the validator in its seed must still find that key.
+func PQAccountByValidatorIndex(k *fsmpb.Key) (account uint64, known bool) {
 	return otherAccounts + k.GetValidatorIndex(), k.GetValidatorStatus() != "" && k.GetValidatorIndex() < otherAccounts
 }
 
@@ -196,11 +202,13 @@ func (w pqTxn) checkAccount(k *fsmpb.PQKey) *Refusal {
 	name := hexName(k.GetPubkey())
 	a := k.GetAccount()
 	expected, isKnown := PQAccountOf(w.key(k.GetPubkey()))
+	former, hasFormer := PQAccountByValidatorIndex(w.key(k.GetPubkey()))
+	isFormer := hasFormer && a.GetNumber() == former && (w.isOnChain(k) || w.view().PQKey(k.GetParameter()) != nil)
 	other := w.view().PQKeyAt(k.GetChainId(), a)
 	switch {
 	case a == nil || !isKnown:
 		return refusePQInvalid(name)
-	case a.GetNumber() != expected:
+	case a.GetNumber() != expected && !isFormer:
 		return refusePQAccountWrong(name, a.GetNumber(), expected)
 	case other != nil && !bytes.Equal(other.GetParameter(), k.GetParameter()):
 		return refusePQAccountTaken(name, a.GetNumber(), a.GetGeneration())
@@ -263,7 +271,7 @@ func (w pqTxn) importKey(c *fsmpb.ImportPQKey) Result {
 	proofLeaf := &fsmpb.LeafRange{First: stored.GetProofLeaf(), Last: stored.GetProofLeaf()}
 	stored.UsedLeaves = mergeLeaves(stored.GetUsedLeaves(), k.GetUsedLeaves(), []*fsmpb.LeafRange{proofLeaf})
 	// The history has returned, so it is complete again.
-	stored.ExportId = ""
+	stored.ExportId, stored.Left, stored.StayedAway = "", false, false
 	if !HasPQSecret(stored) {
 		stored.Sealed = k.GetSealed()
 		stored.ErasureSteps += stored.GetErasureSteps() % 2

@@ -41,17 +41,19 @@ func HasPQRequestWith(row *fsmpb.PQValidator, parameter []byte) bool {
 		bytes.HasPrefix(row.GetRegistered().GetPublicKey(), parameter)
 }
 
-// HasUnexportedSeed reports whether the export of a validator has left out an imported seed.
+// HasUnexportedSeed reports whether the export of a validator has left out a key that is imported or
+// requested. An erasure would end the possibility to repeat that export.
 func (v *View) HasUnexportedSeed(exported *fsmpb.Key) bool {
 	return slices.ContainsFunc(v.PQKeysToExport(exported.GetPubkey()), func(k *fsmpb.PQKey) bool {
-		return hasSealedSeed(k) && k.GetExportId() != exported.GetRetiredDetail()
+		isRequested := k.GetRequested() || HasPQRequestWith(v.PQValidator(k.GetPubkey()), k.GetParameter())
+		return (hasSealedSeed(k) || isRequested) && k.GetExportId() != exported.GetRetiredDetail()
 	})
 }
 
 // MayLackLeaves reports whether the key was exported, and its validator has returned without it.
 // The key may have signed at leaves that the cluster does not know.
 func (v *View) MayLackLeaves(k *fsmpb.PQKey) bool {
-	return k.GetExportId() != "" && !isExported(v.Key(k.GetPubkey()))
+	return k.GetStayedAway() || (k.GetLeft() && !isExported(v.Key(k.GetPubkey())))
 }
 
 // ForeseePQImport returns the refusal that an import would get, or nil. It ignores the ciphertext.
@@ -69,13 +71,18 @@ func (v *View) ForeseePQImport(c *fsmpb.ImportPQKey) *Refusal {
 }
 
 // markExported notes which post-quantum keys of a validator the export includes. A repeat without
-// them removes the marks, because the attempt that had them may have failed.
+// them removes the marks, because the attempt that had them may have failed. It runs before the
+// validator is retired.
 func (w pqTxn) markExported(pubkey []byte, c *fsmpb.ExportKeys) {
 	for _, old := range collectRows(w.view().PQKeysOf(pubkey)) {
 		k := proto.CloneOf(old)
-		k.ExportId = ""
+		k.ExportId, k.StayedAway = "", w.view().MayLackLeaves(old)
 		if slices.ContainsFunc(c.GetPqParameters(), func(p []byte) bool { return bytes.Equal(p, k.GetParameter()) }) {
-			k.ExportId = c.GetExportId()
+			k.ExportId, k.Left = c.GetExportId(), true
+			if isDerivedPQKey(k) && uint64(1)<<k.GetLogLeaves() > 2*proofLeaves {
+				// Another tool with the same mnemonic may have signed a proof at any of these leaves.
+				k.UsedLeaves = mergeLeaves(k.GetUsedLeaves(), []*fsmpb.LeafRange{{Last: proofLeaves - 1}})
+			}
 			w.record(auditaction.PQExport, hexName(pubkey),
 				"key "+hexName(k.GetParameter())+", export "+k.GetExportId())
 		}

@@ -104,6 +104,22 @@ func (v *View) NeedsPQRequest(o *fsmpb.PQOrder) bool {
 	return !proto.Equal(o.GetRequest(), cmp.Or(v.PQRequestInFlight(row), PQRequestOnChain(row)))
 }
 
+// NeedsPQOrder reports whether an order of the command would issue a request, or withdraw one.
+func (v *View) NeedsPQOrder(c *fsmpb.IssuePQRequests, o *fsmpb.PQOrder) bool {
+	return v.NeedsPQRequest(o) || v.withdrawnBy(c, o) != nil
+}
+
+// withdrawnBy returns the stake change whose place a replacement takes, or nil. That change is not
+// signed yet, so its request has not left the cluster.
+func (v *View) withdrawnBy(c *fsmpb.IssuePQRequests, o *fsmpb.PQOrder) *fsmpb.StakeChange {
+	s := v.StakeChange(v.PQValidator(o.GetPubkey()).GetIssued().GetStakeChange())
+	isSame := len(c.GetAccount()) > 0 && proto.Equal(s.GetOperation().GetPqRequest(), o.GetRequest())
+	if !c.GetReplace() || s.GetState() != fsmpb.StakeChange_STATE_PLANNED || isSame {
+		return nil
+	}
+	return s
+}
+
 // IssuedPQRequests is the result of an IssuePQRequests command. It has the orders that were needed.
 // Only those may leave the cluster.
 type IssuedPQRequests []*fsmpb.PQOrder
@@ -117,17 +133,21 @@ func (w pqTxn) issueRequests(c *fsmpb.IssuePQRequests) Result {
 			return Result{Refusal: refusal}
 		}
 	}
-	var needed IssuedPQRequests
-	for i, refusal := range w.view().ForeseePQRequests(c) {
-		if refusal != nil {
-			return Result{Refusal: refusal}
-		}
-		if o := c.GetOrders()[i]; w.view().NeedsPQRequest(o) {
-			needed = append(needed, o)
-		}
+	if refusal := cmp.Or(w.view().ForeseePQRequests(c)...); refusal != nil {
+		return Result{Refusal: refusal}
 	}
-	for _, o := range needed {
-		w.issue(c, o)
+	var needed IssuedPQRequests
+	for _, o := range c.GetOrders() {
+		if s := w.view().withdrawnBy(c, o); s != nil {
+			w.deposits().finishStakeChange(&fsmpb.FinishStakeChange{
+				Id: s.GetId(), From: s.GetState(), To: fsmpb.StakeChange_STATE_FAILED,
+				Reason: "not signed: another request has replaced it",
+			})
+		}
+		if w.view().NeedsPQRequest(o) {
+			needed = append(needed, o)
+			w.issue(c, o)
+		}
 	}
 	return Result{Value: needed}
 }
@@ -138,7 +158,7 @@ func (v *View) ForeseePQRequests(c *fsmpb.IssuePQRequests) []*Refusal {
 	refusals := make([]*Refusal, len(c.GetOrders()))
 	earlier := make(map[string]*fsmpb.PQRequest)
 	for i, o := range c.GetOrders() {
-		if v.NeedsPQRequest(o) {
+		if v.NeedsPQOrder(c, o) {
 			refusals[i] = v.refuseOrder(c, o, earlier)
 		}
 		if refusals[i] == nil {
@@ -168,7 +188,7 @@ func (v *View) refuseOrder(c *fsmpb.IssuePQRequests, o *fsmpb.PQOrder, earlier m
 		return refusePQNotOwner(name, hexName(c.GetAccount()))
 	case sends && (len(c.GetContract()) == 0 || !bytes.Equal(c.GetContract(), v.PQChain().GetContract())):
 		return refusePQLogsUnread()
-	case v.PQRequestInFlight(row) != nil:
+	case v.PQRequestInFlight(row) != nil && v.withdrawnBy(c, o) == nil:
 		// Even the operator must wait, because the order of the two requests would be unknown.
 		return refuseStakeChangeOpen(name, row.GetIssued().GetStakeChange())
 	case replaces && !c.GetReplace():
@@ -239,11 +259,15 @@ func (v *View) refuseTarget(source *fsmpb.Key, pubkey []byte, ofTarget *fsmpb.PQ
 func (v *View) RefusePQChange(s *fsmpb.StakeChange) *Refusal {
 	pubkey := s.GetOperation().GetPubkey()
 	request := s.GetOperation().GetPqRequest()
-	switch {
+	own := v.PQValidator(pubkey)
+	switch onChain := PQRequestOnChain(own); {
 	case !bytes.Equal(s.GetOperation().GetContract(), v.PQChain().GetContract()):
 		return refusePQLogsUnread()
-	case proto.Equal(request, PQRequestOnChain(v.PQValidator(pubkey))):
-		return refusePQSentAlready(hexName(pubkey))
+	case onChain != nil && !proto.Equal(onChain, own.GetIssued().GetReplaced()):
+		if proto.Equal(onChain, request) {
+			return refusePQSentAlready(hexName(pubkey))
+		}
+		return refusePQReplaces(hexName(pubkey))
 	case len(request.GetTarget()) == 0:
 		return v.refuseKeyOfRequest(pubkey, request)
 	}
@@ -261,7 +285,7 @@ func (w pqTxn) issue(c *fsmpb.IssuePQRequests, o *fsmpb.PQOrder) {
 	way := "written to a file"
 	if len(c.GetAccount()) > 0 {
 		issued.StakeChange = w.deposits().planPQChange(c, o)
-		issued.InFile = PQRequestInFile(row)
+		issued.InFile, issued.Replaced = PQRequestInFile(row), PQRequestOnChain(row)
 		way = issued.GetStakeChange()
 	} else if proto.Equal(PQRequestInFile(row), o.GetRequest()) {
 		return

@@ -33,9 +33,11 @@ var brokenPQRules = map[string]brokenRule{
 	},
 	"no request is sent twice": {
 		"pq_request.go",
-		"case proto.Equal(request, PQRequestOnChain(v.PQValidator(pubkey))):",
-		"case false:",
+		"case onChain != nil && !proto.Equal(onChain, own",
+		"case false && !proto.Equal(onChain, own",
 	},
+	"later requests are kept": {"pq_request.go", "return refusePQReplaces(hexName(pubkey))", "return nil"},
+	"signed requests stay":    {"pq_request.go", "s.GetState() != fsmpb.StakeChange_STATE_PLANNED ||", "s == nil ||"},
 	"restores keep files": {
 		"restore_rewind.go",
 		"w.keepPQRequests(old, sameCluster)",
@@ -154,7 +156,7 @@ func playPQ(t *testing.T, seed uint64) *pqWorld {
 	w.takeBackup()
 	steps := []func(){
 		w.assign, w.assign, w.importKey, w.build, w.build, w.build, w.issue, w.issue, w.issue, w.issue, w.issue,
-		w.issue, w.sign, w.sign, w.mine, w.mine, w.sendFile, w.readLogs, w.takeBackup, w.restore,
+		w.issue, w.sign, w.sign, w.mine, w.mine, w.sendFile, w.sendOwn, w.readLogs, w.takeBackup, w.restore,
 	}
 	for range 90 {
 		steps[w.random.IntN(len(steps))]()
@@ -316,6 +318,13 @@ func (w *pqWorld) sendFile() {
 	if request := w.files[string(pubkey)]; request != nil {
 		w.log(pubkey, request)
 		delete(w.files, string(pubkey))
+	}
+}
+
+// sendOwn is an owner who registers a key that the cluster does not know.
+func (w *pqWorld) sendOwn() {
+	if len(w.signed) == 0 && w.random.IntN(3) == 0 {
+		w.log(w.anyValidator(), requestFor(&fsmpb.PQKey{Parameter: sumOf(orderKey(w.block))[:parameterLength]}, 0))
 	}
 }
 

@@ -43,6 +43,8 @@ func mergePQKeys(saved, discarded *fsmpb.PQKey) *fsmpb.PQKey {
 	k.UsedLeaves = mergeLeaves(saved.GetUsedLeaves(), discarded.GetUsedLeaves())
 	k.Requested = saved.GetRequested() || discarded.GetRequested()
 	k.ExportId = cmp.Or(saved.GetExportId(), discarded.GetExportId())
+	k.Left = saved.GetLeft() || discarded.GetLeft()
+	k.StayedAway = saved.GetStayedAway() || discarded.GetStayedAway()
 	if saved.GetTrees() == nil && bytes.Equal(saved.GetPubkey(), discarded.GetPubkey()) {
 		k.Trees = discarded.GetTrees()
 		k.ProofLeaf = discarded.GetProofLeaf()

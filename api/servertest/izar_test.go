@@ -3,7 +3,9 @@ package servertest
 import (
 	"encoding/json"
 	"net/http"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -206,4 +208,27 @@ func TestTopUpIsRefusedBeforeIzarAndBlocksNoExit(t *testing.T) {
 		"--deposits-before-izar")
 	w = change(wire.StakeOperation{Kind: wire.StakeOperationKindExit})
 	require.Equal(t, http.StatusOK, w.Code, w.Body)
+}
+
+func TestPodThatWaitsForIzarIsToldOfImportsThatItCouldHave(t *testing.T) {
+	t.Parallel()
+	h, _ := beforeIzar(t)
+	pubkey := testPublicKey(1000)
+	h.propose(fsmpb.NewCommand(&fsmpb.ImportKeys{
+		Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey[:], Sealed: []byte("secret")}},
+	}))
+	reason := h.requireWaits("large", 5)
+	require.Equal(t, "before-izar", reason.Code)
+	require.Contains(t, reason.Detail, "confirm-stopped")
+}
+
+func TestPublicClusterWithoutABeaconNodeHearsOfIzar(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		h.assignKeys("running", "uid-1", 1)
+		notes := func() string { return strings.Join(h.overview().Notes, "\n") }
+		require.NotContains(h, notes(), "Izar")
+		h.change(func(c *api.Config) { c.Overview.Gloas = time.Now().Add(100 * oneDay) })
+		require.Contains(h, notes(), "Give the servers --beacon-api, and run keysteward pq list")
+	})
 }

@@ -311,3 +311,53 @@ func TestImportedKeyKeepsItsProofAndItsSeed(t *testing.T) {
 	require.True(t, b.choice("?dryRun=true").Imported)
 	requireProblem(t, b.askSeed(""), http.StatusConflict, problem.WrongState, "")
 }
+
+func TestRegisteredKeyIsBuiltAgainDespiteAStrangerButOnlyWithItsRoot(t *testing.T) {
+	t.Parallel()
+	b := newBuildBench(t, apitest.ChainID)
+	built, parameter := b.build(b.seedOf(0)), b.parameterOf(0)
+	b.chain.users[parameter] = [][]byte{b.own, make([]byte, fsm.PubkeyLength)}
+	b.observeRegistered(append(parameter[:], parameter[:]...))
+	require.Zero(t, b.choice("").Generation)
+	b.upload(built.Key, built.XMSS.Bytes(), built.VRF.Bytes())
+	requireProblem(t, b.putTrees(b.own, built.Key, nil), http.StatusConflict, problem.WrongState, "")
+	b.observeRegistered(built.Key.PublicKey[:])
+	require.Equal(t, http.StatusNoContent, b.putTrees(b.own, built.Key, nil).Code)
+}
+
+func TestKeyThatWasBuiltForAnImportedValidatorIsFoundFromTheMnemonic(t *testing.T) {
+	t.Parallel()
+	b := newBuildBench(t, apitest.ChainID)
+	b.node.Must(fsmpb.NewCommand(&fsmpb.ObserveValidators{
+		Validators: []*fsmpb.Validator{{Pubkey: b.own, Status: "active_ongoing", Index: 7}},
+	}))
+	seed, err := leanxmss.DeriveAccountSeed(testSeed().Bytes(),
+		leanxmss.Path{ChainID: apitest.ChainID, Account: 1<<30 + 7})
+	require.NoError(t, err)
+	key := b.build(seed).Key.PublicKey
+	b.observeRegistered(key[:])
+	require.Equal(t, httpserver.Hex(key[:20]), b.choice("").Parameter)
+}
+
+func TestReplacedKeyReturnsWithItsTrees(t *testing.T) {
+	t.Parallel()
+	b := newBuildBench(t, apitest.ChainID)
+	built := b.build(b.seedOf(0))
+	b.choice("")
+	b.upload(built.Key, built.XMSS.Bytes(), built.VRF.Bytes())
+	require.Equal(t, http.StatusNoContent, b.putTrees(b.own, built.Key, nil).Code)
+	b.node.Must(fsmpb.NewCommand(&fsmpb.ImportPQKey{Key: b.importedKey(b.own, b.seedOf(1))}))
+	b.observeRegistered(built.Key.PublicKey[:])
+	require.Equal(t, built.Key.PublicKey.String(), b.choice("").PublicKey)
+}
+
+func TestNoKeyIsBuiltForARetiredValidator(t *testing.T) {
+	t.Parallel()
+	b := newBuildBench(t, apitest.ChainID)
+	b.node.Must(fsmpb.NewCommand(&fsmpb.ObserveValidators{
+		Validators: []*fsmpb.Validator{{Pubkey: b.own, Status: "withdrawal_done", Index: 7}},
+	}))
+	b.node.Must(fsmpb.NewCommand(&fsmpb.RetireKeys{Pubkeys: [][]byte{b.own}, Reason: fsm.RetiredExited, Force: true}))
+	require.Contains(t, b.choice("?dryRun=true").Obstacle, "retired")
+	requireProblem(t, b.askSeed(""), http.StatusConflict, problem.WrongState, "")
+}

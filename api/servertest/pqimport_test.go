@@ -72,6 +72,9 @@ func TestPQImportNeedsTheSeedAndThePool(t *testing.T) {
 		read[wire.PQImportResults](t, post("b", 'a')).Keys)
 	require.Nil(t, h.node.View().PQKeyOf(pubkey[:]))
 
+	h.admin(http.MethodPut, "/v1/pools/a", external+`,"keystores":false}`, http.StatusOK)
+	require.Contains(t, read[wire.PQImportResults](t, post("a", 'a')).Keys[0].Refusal, "keystores: false")
+	h.admin(http.MethodPut, "/v1/pools/a", external+`,"keystores":true}`, http.StatusOK)
 	require.Equal(t, []wire.PQImportResult{{Pubkey: pubkey.String()}},
 		read[wire.PQImportResults](t, post("a", 'a')).Keys)
 	require.EqualValues(t, 1, h.node.View().PQKeyOf(pubkey[:]).GetProofLeaf())

@@ -326,7 +326,58 @@ func TestWrongPlanOrUnreadChainIssuesNothing(t *testing.T) {
 		r.requireFails(body, text)
 	}
 	r.refreshErr = errors.New("the logs are pruned")
+	r.contractErr = r.refreshErr
 	r.requireFails(r.plan(), "the logs are pruned")
+}
+
+func TestLogsSufficeForRequestsIfTheBeaconStateCannotBeRead(t *testing.T) {
+	t.Parallel()
+	r := newRegistry(t)
+	r.refreshErr = errors.New("the state has another layout")
+	answer := r.requireOutcomes(r.plan(), "issued", "issued", "issued", "issued")
+	require.Contains(t, answer.Warnings[0], "another layout")
+}
+
+func TestOwnersConsolidationOutOfTheClusterHoldsUpNoOtherRequest(t *testing.T) {
+	t.Parallel()
+	r := newRegistry(t)
+	outside := validator.PublicKey{1}
+	r.node.Must(fsmpb.NewCommand(&fsmpb.ObservePQRequests{Validators: []*fsmpb.PQValidator{
+		{Pubkey: r.pubkey(3), Registered: &fsmpb.PQRequest{Target: outside[:]}},
+	}}))
+	body := r.plan()
+	body.Plan.Entries[1].Target = outside.String()
+	r.requireOutcomes(body, "issued", "issued", "issued", "on-chain")
+}
+
+func TestTargetOfAPendingConsolidationIsNoSource(t *testing.T) {
+	t.Parallel()
+	r := newRegistry(t)
+	r.change(func(c *api.Config) {
+		c.Validators.IncomingOf = func(context.Context, []*fsmpb.Key) (map[validator.PublicKey]beacon.Incoming, error) {
+			return map[validator.PublicKey]beacon.Incoming{
+				validator.PublicKey(r.pubkey(3)): {Sources: map[validator.PublicKey]uint64{{1}: 32e9}},
+			}, nil
+		}
+	})
+	r.node.Must(fsmpb.NewCommand(&fsmpb.ObserveValidators{Validators: []*fsmpb.Validator{
+		{Pubkey: r.pubkey(3), Status: "active_ongoing", Credentials: r.onChain[3].WithdrawalCredentials[:]},
+	}}))
+	r.requireOutcomes(r.plan(), "issued", "issued", "issued", "is pending")
+}
+
+func TestReplacementWithdrawsRequestsThatAreNotSigned(t *testing.T) {
+	t.Parallel()
+	r := newRegistry(t)
+	body := r.plan()
+	body.Send = true
+	r.requireOutcomes(body, "issued", "issued", "issued", "issued")
+	body.Replace = true
+	r.requireOutcomes(body, "sending", "sending", "sending", "sending")
+	r.requireOutcomes(r.plan(), "sending", "sending", "sending", "sending")
+	body.Send = false
+	r.requireOutcomes(body, "issued", "issued", "issued", "issued")
+	require.Empty(t, slices.Collect(r.node.View().PlannedPQChanges()))
 }
 
 func TestContractDecidesWhetherRegistrationHasClosed(t *testing.T) {
@@ -386,7 +437,10 @@ func TestPoolAdminRegistersOnlyHerPool(t *testing.T) {
 	r.requireFails(body, "replacements", owner)
 	body.Replace = false
 	r.refreshErr = errors.New("node.internal is down")
+	r.contractErr = r.refreshErr
 	require.NotContains(t, r.ask(body, "", owner).Body.String(), "node.internal")
+	r.contractErr = nil
+	require.NotContains(t, r.ask(body, "?dryRun=true", owner).Body.String(), "node.internal")
 	r.refreshErr = nil
 	require.Equal(t, http.StatusOK, r.ask(body, "", owner).Code)
 	require.Len(t, slices.Collect(r.node.View().PlannedPQChanges()), 4)

@@ -3,6 +3,7 @@ package validators
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -31,6 +32,8 @@ const (
 	reasonRecentlySigned = "recently-signed"
 )
 
+const awaitedImports = "; imported keys are also awaited, until " + untilConfirmed
+
 // pendingStatus describes a pending request.
 func pendingStatus(view *fsm.View, c *access.Caller, body allocationBody) wire.PendingAllocation {
 	r := view.Request(body.Namespace, body.Pod)
@@ -39,9 +42,13 @@ func pendingStatus(view *fsm.View, c *access.Caller, body allocationBody) wire.P
 	}
 	p := PendingOf(view, c, r)
 	waitsForIzar := body.command.GetAllocate().GetAcceptsFewer() || body.command.GetAllocateToSigner().GetAcceptsFewer()
-	if waitsForIzar && view.NeedsDeposit(r) {
+	comesFirst := slices.Contains([]string{reasonOtherUID, reasonPaused}, p.Reason.Code)
+	if waitsForIzar && view.NeedsDeposit(r) && !comesFirst {
 		// The deposit status names any other obstacle first, but this one outlasts them.
 		detail := "no keys are bought, because " + izar.Explanation + keptKeysText(view, r)
+		if view.AwaitsConfirmation(r) {
+			detail += awaitedImports
+		}
 		p.Reason = wire.Reason{Code: string(waiting.BeforeIzar), Detail: detail, Since: p.Since}
 		return p
 	}
@@ -93,7 +100,7 @@ func PendingOf(view *fsm.View, c *access.Caller, r *fsmpb.Request) wire.PendingA
 	p.Reason = reasonFor(view, c, r, a, p, deposits)
 	p.Reason.Detail += keptKeysText(view, r)
 	if p.Reason.Code != reasonQuarantine && view.AwaitsConfirmation(r) {
-		p.Reason.Detail += "; imported keys are also awaited, until " + untilConfirmed
+		p.Reason.Detail += awaitedImports
 	}
 	return p
 }

@@ -53,7 +53,7 @@ type PQChain interface {
 	// Refresh returns once the state has the contract's logs up to the head, and from the Heze fork
 	// on a recent finalized beacon state. An error means that requests may be missing.
 	Refresh(ctx context.Context) error
-	// Contract returns the address of the registration contract, after checking that it has code.
+	// Contract returns the address of the registration contract, once the state has its logs.
 	Contract(ctx context.Context) ([]byte, error)
 	// UsersOf returns, for each of these first halves of public keys that any validator has sent or
 	// registered, the BLS public keys of those validators.

@@ -52,7 +52,8 @@ func (g *generationChoice) wasSent(k *fsmpb.PQKey) bool {
 func (g *generationChoice) servesOther(k *fsmpb.PQKey) bool {
 	isOther := func(pubkey []byte) bool { return !g.isOwn(pubkey) }
 	row := g.view.PQKey(k.GetParameter())
-	return slices.ContainsFunc(g.users[leanxmss.Parameter(k.GetParameter())], isOther) ||
+	// Anybody can register a key with the same first half, which must not cost the validator its own.
+	return (slices.ContainsFunc(g.users[leanxmss.Parameter(k.GetParameter())], isOther) && !g.isOnChain(k)) ||
 		(row != nil && isOther(row.GetPubkey()))
 }
 
@@ -104,6 +105,15 @@ func (g *generationChoice) choose(size leanxmss.Size) {
 	}
 }
 
+// refuseRetired sets an obstacle unless a retired validator only needs the caches of its key again,
+// to be exported with them.
+func (g *generationChoice) refuseRetired() {
+	k := g.view.Key(g.pubkey)
+	if fsm.IsErased(k) || (k.GetRetiredReason() != "" && !g.isBuilt()) {
+		g.key, g.obstacle = nil, "its key is retired: write the plan again with keysteward pq plan"
+	}
+}
+
 // take chooses a candidate or the present key.
 func (g *generationChoice) take(k *fsmpb.PQKey) {
 	isPresent := bytes.Equal(k.GetParameter(), g.present.GetParameter())
@@ -148,6 +158,20 @@ func (s *Service) deriveGenerations(
 		keys[generation] = k
 	}
 	return keys, nil
+}
+
+// addFormerAccount adds the key on the chain to the candidates, if it is from the account that the
+// validator had as an imported one.
+func (s *Service) addFormerAccount(ctx context.Context, g *generationChoice) error {
+	account, isKnown := fsm.PQAccountByValidatorIndex(g.view.Key(g.pubkey))
+	if !isKnown || len(g.onChain) == 0 || len(g.candidates) == 0 || slices.ContainsFunc(g.candidates, g.isOnChain) {
+		return nil
+	}
+	keys, err := s.deriveGenerations(ctx, g.pubkey, g.candidates[0].GetChainId(), account, pq.SizeOf(g.candidates[0]))
+	if i := slices.IndexFunc(keys, g.isOnChain); i >= 0 {
+		g.candidates = append(g.candidates, keys[i])
+	}
+	return err
 }
 
 // refuseOtherSize sets an obstacle if the validator's request has a key of its account in another

@@ -159,6 +159,12 @@ func (s *Service) judgePQKey(c *httpserver.Call, view *fsm.View, k *importedPQKe
 	if owner != nil && !c.Caller.InPool(view.PoolOf(owner)) {
 		return wire.PQImportResult{Refusal: "the key belongs to a validator that is not in your pools"}
 	}
+	// Whoever brings a validator's key can sign with it after Izar.
+	isBanned := owner != nil && view.PoolByID(fsm.PoolID(owner)).GetSettings().GetNoKeystores()
+	if isBanned && c.Caller.Limited() && !fsm.HasPQSecret(known) {
+		result.Refusal = "the pool has keystores: false, so only an admin without limits can import post-quantum keys"
+		return result
+	}
 	present := view.PQKeyOf(k.pubkey)
 	result.Known = fsm.HasPQSecret(known) && known.GetTrees() != nil && present == known
 	result.Replaces = present != nil && present != known

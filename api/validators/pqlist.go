@@ -1,6 +1,7 @@
 package validators
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 
@@ -114,7 +115,13 @@ func (s *Service) refreshPQRequests(c *httpserver.Call) (httpserver.Answer, erro
 	ctx, cancel := context.WithTimeout(c.Context(), httpserver.MaxWait)
 	defer cancel()
 	if err := s.cfg.PQ.Chain.Refresh(ctx); err != nil {
-		return httpserver.Answer{}, problem.New(problem.BeaconUnavailable, "read the requests from the chain: %v", err)
+		kind := problem.WrongState
+		if ctx.Err() != nil {
+			kind = problem.BeaconUnavailable // The reading continues, so the client asks again.
+		}
+		// If the cause is a change of the leader, that answer makes the client turn to the new one.
+		return httpserver.Answer{}, cmp.Or[error](c.Barrier(),
+			problem.New(kind, "read the requests from the chain: %v", err))
 	}
 	return httpserver.Answer{Status: http.StatusNoContent}, nil
 }

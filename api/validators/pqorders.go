@@ -51,8 +51,9 @@ func (r *registration) judge(view *fsm.View) []*fsmpb.PQOrder {
 
 // needed returns the entries that have no refusal, and whose request is still to be made.
 func (r *registration) needed(view *fsm.View) (list []*orderEntry) {
+	c := r.command(nil)
 	for _, e := range r.entries {
-		if e.refusal == "" && view.NeedsPQRequest(e.order) {
+		if e.refusal == "" && view.NeedsPQOrder(c, e.order) {
 			list = append(list, e)
 		}
 	}
@@ -68,12 +69,15 @@ func (r *registration) refuseEntry(view *fsm.View, e *orderEntry) string {
 		return fmt.Sprintf("only its withdrawal address %s can send the request: write it to a file with --out",
 			common.BytesToAddress(view.OwnerOf(view.Key(pubkey))))
 	}
-	late := r.phase.Forbids(fsm.PQRequestOnChain(view.PQValidator(pubkey)) != nil)
+	late := r.phase.Forbids(r.phase != pq.PhaseOpen && pq.HasWorkingRequest(view, pubkey))
 	if len(e.target()) == 0 {
 		return cmp.Or(r.faultOfPQKey(view, pubkey), late)
 	}
 	if r.onChain[validator.PublicKey(pubkey)].ActivationEpoch == beacon.NotScheduled {
 		return "its activation is not scheduled yet, and Izar consolidates only active validators: repeat later"
+	}
+	if len(r.incoming[validator.PublicKey(pubkey)].Sources) > 0 {
+		return "a consolidation into it is pending, which Izar would drop unless it has a key: plan again"
 	}
 	if fault := r.faultOfTarget(view, e.target()); fault != "" {
 		return fmt.Sprintf("its target %#x cannot take it: %s", e.target(), fault)

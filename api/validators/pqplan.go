@@ -48,9 +48,9 @@ func (s *Service) planPQ(c *httpserver.Call, body wire.PQPlanRequest) (httpserve
 		return httpserver.Answer{}, err
 	}
 	facts := pqplan.Survey(view, keys, read.queues)
-	separate := pqplan.New(facts.Validators, pqplan.Options{})
+	separate := pqplan.New(facts.Validators, pqplan.Options{Anew: body.Anew})
 	consolidated := pqplan.New(facts.Validators,
-		pqplan.Options{Consolidate: true, TargetETH: uint32(body.TargetEth)}) //nolint:gosec // checked
+		pqplan.Options{Consolidate: true, TargetETH: uint32(body.TargetEth), Anew: body.Anew}) //nolint:gosec // checked
 	plan := separate
 	if body.Consolidate {
 		plan = consolidated

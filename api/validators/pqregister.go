@@ -3,6 +3,7 @@ package validators
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 
@@ -35,6 +36,7 @@ type registration struct {
 	contract []byte
 	warnings []string
 	onChain  map[validator.PublicKey]*beacon.Validator
+	incoming map[validator.PublicKey]beacon.Incoming
 	// keyFaults has an entry for each post-quantum public key that was checked. It is "" if the key
 	// could sign.
 	keyFaults map[string]string
@@ -123,11 +125,7 @@ func (r *registration) orderOf(view *fsm.View, field string, e wire.PQPlanEntry)
 		return nil, err
 	}
 	if e.Target != "" {
-		target, err := r.ownKey(view, field+".target", e.Target)
-		if err == nil && (e.Account != 0 || e.SweepThreshold != 0 || target == k) {
-			err = problem.BadField(field, "a consolidation needs another validator, and has no account or threshold")
-		}
-		return &fsmpb.PQOrder{Pubkey: k.GetPubkey(), Request: &fsmpb.PQRequest{Target: target.GetPubkey()}}, err
+		return r.consolidationOf(view, field, e, k.GetPubkey())
 	}
 	threshold := e.SweepThreshold
 	if threshold != 0 && (threshold < fsm.MinSweepThreshold || threshold > fsm.MaxSweepThreshold) {
@@ -143,6 +141,24 @@ func (r *registration) orderOf(view *fsm.View, field string, e wire.PQPlanEntry)
 		PublicKey: trees.GetPublicKey(), VrfRoot: trees.GetVrfRoot(),
 		SweepThreshold: uint32(threshold), //nolint:gosec // checked above
 	}}, nil
+}
+
+// consolidationOf accepts a target outside the cluster only if the owner has sent that request.
+func (r *registration) consolidationOf(
+	view *fsm.View, field string, e wire.PQPlanEntry, source []byte,
+) (*fsmpb.PQOrder, error) {
+	target, err := pubkeyField(field+".target", e.Target)
+	if err != nil {
+		return nil, err
+	}
+	if e.Account != 0 || e.SweepThreshold != 0 || bytes.Equal(target, source) {
+		return nil, problem.BadField(field, "a consolidation needs another validator, and has no account or threshold")
+	}
+	order := &fsmpb.PQOrder{Pubkey: source, Request: &fsmpb.PQRequest{Target: target}}
+	if view.NeedsPQRequest(order) {
+		_, err = r.ownKey(view, field+".target", e.Target)
+	}
+	return order, err
 }
 
 // ownKey treats a key of a pool that the caller lacks as one that does not exist.
@@ -175,20 +191,23 @@ func (r *registration) checkMeans() error {
 
 func (r *registration) readChain() error {
 	ctx := r.call.Context()
-	err := r.cfg.PQ.Chain.Refresh(ctx)
-	if err != nil {
-		return r.unreadable("the earlier requests cannot be read, so a new one could replace them", err)
-	}
-	r.contract, err = r.cfg.PQ.Chain.Contract(ctx)
-	if err == nil {
+	refreshErr := r.cfg.PQ.Chain.Refresh(ctx)
+	contract, logsErr := r.cfg.PQ.Chain.Contract(ctx)
+	switch {
+	case refreshErr != nil && logsErr != nil:
+		return r.unreadable("the earlier requests cannot be read, so a new one could replace them", refreshErr)
+	case logsErr != nil && r.body.Send:
+		return r.unreadable("the registration contract is unknown", logsErr)
+	case logsErr != nil:
+		r.warnings = append(r.warnings, r.withCause("the cluster cannot confirm the address of the registration "+
+			"contract, so check it yourself, and that nothing was sent to it before", logsErr))
 		return nil
+	case refreshErr != nil:
+		// The logs show every request that a new one could replace.
+		r.warnings = append(r.warnings, r.withCause("the cluster sees which requests were sent, but not which of "+
+			"them count", refreshErr))
 	}
-	if r.body.Send {
-		return r.unreadable("the registration contract is unknown", err)
-	}
-	r.contract = nil
-	r.warnings = append(r.warnings, r.withCause("the cluster cannot confirm the address of the registration "+
-		"contract, so check it yourself, and that nothing was sent to it before", err))
+	r.contract = contract
 	return nil
 }
 
@@ -249,6 +268,23 @@ func (r *registration) lookUp() (err error) {
 	if err != nil {
 		return beaconProblem(err)
 	}
+	view := r.call.Node().View()
+	var sources []*fsmpb.Key
+	for _, e := range r.needed(view) {
+		if k := view.Key(e.order.GetPubkey()); len(e.target()) > 0 && k.GetValidatorStatus() != "" {
+			sources = append(sources, k)
+		}
+	}
+	if len(sources) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(r.call.Context(), planLookupTimeout)
+	defer cancel()
+	r.incoming, err = r.readIncoming(ctx, sources)
+	if err != nil {
+		r.warnings = append(r.warnings, r.withCause("the beacon chain's queue of consolidations could not be read, "+
+			"so check that none into these validators was sent after the plan", err))
+	}
 	return nil
 }
 
@@ -289,10 +325,12 @@ func (r *registration) checkKeys() error {
 func (r *registration) faultOfKey(k *fsmpb.PQKey, users [][]byte) string {
 	public := pq.KeyOf(k).PublicKey
 	message := public.PossessionMessage(uint64(r.body.Plan.ChainID), [48]byte(k.GetPubkey())) //nolint:gosec // checked
+	isOwn := func(user []byte) bool { return bytes.Equal(user, k.GetPubkey()) }
 	switch {
 	case !public.Verify(message, (*leanxmss.Signature)(k.GetTrees().GetProof())):
 		return "its proof of possession is not valid on this chain"
-	case slices.ContainsFunc(users, func(user []byte) bool { return !bytes.Equal(user, k.GetPubkey()) }):
+	// Once the validator has sent its key, anybody can register another with the same first half.
+	case len(users) > 0 && !slices.ContainsFunc(users, isOwn):
 		return "another validator has requested the same post-quantum key: run keysteward pq build again"
 	}
 	return ""

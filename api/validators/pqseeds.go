@@ -1,6 +1,7 @@
 package validators
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -35,19 +36,26 @@ func (s *Service) discloseAccountSeeds(c *httpserver.Call, body wire.PQSeedReque
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	var answer wire.PQSeeds
-	for _, g := range choices {
-		answer.Keys = append(answer.Keys, pqChoiceOf(g))
-	}
 	if err := checkSeedRights(c, slices.DeleteFunc(slices.Clone(choices), func(g *generationChoice) bool {
 		return dryRun && g.isBuilt()
 	})); err != nil {
 		return httpserver.Answer{}, err
 	}
+	var answer wire.PQSeeds
 	if !dryRun {
 		answer.Secrets, err = s.assignPQKeys(c, choices, body.Recipient)
+		if err != nil {
+			return httpserver.Answer{}, err
+		}
+		// A key that was replaced, or whose seed a restore has lost, may have its trees already.
+		for _, g := range choices {
+			g.key = cmp.Or(c.Node().View().PQKey(g.key.GetParameter()), g.key)
+		}
 	}
-	return uncachedAnswer(answer), err
+	for _, g := range choices {
+		answer.Keys = append(answer.Keys, pqChoiceOf(g))
+	}
+	return uncachedAnswer(answer), nil
 }
 
 func (s *Service) chooseGenerations(c *httpserver.Call, body wire.PQSeedRequest) ([]*generationChoice, error) {
@@ -80,7 +88,11 @@ func (s *Service) chooseGenerations(c *httpserver.Call, body wire.PQSeedRequest)
 	view := c.Node().View()
 	for _, g := range choices {
 		g.read(view, users)
+		if err := s.addFormerAccount(c.Context(), g); err != nil {
+			return nil, err
+		}
 		g.choose(size)
+		g.refuseRetired()
 		if isPublicChainID(chainID) {
 			continue
 		}

@@ -108,6 +108,12 @@ func rowOfTrees(view *fsm.View, pubkey []byte, key leanxmss.Key) (*fsmpb.PQKey, 
 			return nil, problem.New(problem.WrongState,
 				"the cluster lacks the account seed of post-quantum key %s: import it again", key.PublicKey)
 		}
+		// The chain has a proof by this key, perhaps at the same leaf.
+		sent := fsm.PQRequestOnChain(view.PQValidator(pubkey)).GetPublicKey()
+		if bytes.HasPrefix(sent, row.GetParameter()) && !bytes.Equal(sent, key.PublicKey[:]) {
+			return nil, problem.New(problem.WrongState, "the chain has post-quantum key %#x, and not %s, so one of two "+
+				"machines is faulty: build it again, on another machine and with another --out", sent, key.PublicKey)
+		}
 		return row, nil
 	}
 	if stored := pq.KeyOf(row); stored.PublicKey != key.PublicKey || stored.VRFRoot != key.VRFRoot {

@@ -4504,7 +4504,7 @@ type PQPlanCost struct {
 	// Registrations Requests for a key that are still to be sent.
 	Registrations int64 `json:"registrations"`
 
-	// Replacements How many of all these replace a request that would not work.
+	// Replacements How many of all these replace another request.
 	Replacements int64 `json:"replacements"`
 }
 
@@ -4528,7 +4528,10 @@ type PQPlanEntry struct {
 type PQPlanRequest struct {
 	// AllowContracts Confirms that withdrawal addresses that are contracts can send consolidations.
 	AllowContracts bool `json:"allowContracts,omitempty,omitzero"`
-	Consolidate    bool `json:"consolidate,omitempty,omitzero"`
+
+	// Anew Keeps no consolidation, even if the chain has it.
+	Anew        bool `json:"anew,omitempty,omitzero"`
+	Consolidate bool `json:"consolidate,omitempty,omitzero"`
 
 	// Pool `(none)` selects the keys that have no pool yet.
 	Pool string `json:"pool,omitempty,omitzero"`

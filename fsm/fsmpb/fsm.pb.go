@@ -18716,8 +18716,12 @@ type PQKey struct {
 	ErasureSteps uint32 `protobuf:"varint,21,opt,name=erasure_steps,json=erasureSteps,proto3" json:"erasure_steps,omitempty"`
 	// The number of the last restore whose backup had the erased seed.
 	ErasedInRestore uint64 `protobuf:"varint,22,opt,name=erased_in_restore,json=erasedInRestore,proto3" json:"erased_in_restore,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// An export has disclosed the seed, and the key's history has not been imported since.
+	Left bool `protobuf:"varint,23,opt,name=left,proto3" json:"left,omitempty"`
+	// After that export, its validator has returned without it and was exported again.
+	StayedAway    bool `protobuf:"varint,24,opt,name=stayed_away,json=stayedAway,proto3" json:"stayed_away,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PQKey) Reset() {
@@ -18860,6 +18864,20 @@ func (x *PQKey) GetErasedInRestore() uint64 {
 		return x.ErasedInRestore
 	}
 	return 0
+}
+
+func (x *PQKey) GetLeft() bool {
+	if x != nil {
+		return x.Left
+	}
+	return false
+}
+
+func (x *PQKey) GetStayedAway() bool {
+	if x != nil {
+		return x.StayedAway
+	}
+	return false
 }
 
 // PQAccount is the part of an ERC-8517 path that follows the chain ID and the role.
@@ -19208,7 +19226,9 @@ type IssuedPQRequest struct {
 	// The ID of the StakeChange that sends it. It is empty if the request was written to a file.
 	StakeChange string `protobuf:"bytes,3,opt,name=stake_change,json=stakeChange,proto3" json:"stake_change,omitempty"`
 	// The last request that was written to a file, until the chain shows it or this request.
-	InFile        *PQRequest `protobuf:"bytes,4,opt,name=in_file,json=inFile,proto3" json:"in_file,omitempty"`
+	InFile *PQRequest `protobuf:"bytes,4,opt,name=in_file,json=inFile,proto3" json:"in_file,omitempty"`
+	// The request that the chain had when this one was issued. No other may be replaced by it.
+	Replaced      *PQRequest `protobuf:"bytes,5,opt,name=replaced,proto3" json:"replaced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -19267,6 +19287,13 @@ func (x *IssuedPQRequest) GetStakeChange() string {
 func (x *IssuedPQRequest) GetInFile() *PQRequest {
 	if x != nil {
 		return x.InFile
+	}
+	return nil
+}
+
+func (x *IssuedPQRequest) GetReplaced() *PQRequest {
+	if x != nil {
+		return x.Replaced
 	}
 	return nil
 }
@@ -19437,10 +19464,13 @@ type PQChain struct {
 	LogsBlock  uint64 `protobuf:"varint,2,opt,name=logs_block,json=logsBlock,proto3" json:"logs_block,omitempty"`
 	FinalBlock uint64 `protobuf:"varint,3,opt,name=final_block,json=finalBlock,proto3" json:"final_block,omitempty"`
 	// The slot of the last finalized beacon state that was read, and when that was.
-	StateSlot     uint64 `protobuf:"varint,4,opt,name=state_slot,json=stateSlot,proto3" json:"state_slot,omitempty"`
-	StateWallMs   int64  `protobuf:"varint,5,opt,name=state_wall_ms,json=stateWallMs,proto3" json:"state_wall_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	StateSlot   uint64 `protobuf:"varint,4,opt,name=state_slot,json=stateSlot,proto3" json:"state_slot,omitempty"`
+	StateWallMs int64  `protobuf:"varint,5,opt,name=state_wall_ms,json=stateWallMs,proto3" json:"state_wall_ms,omitempty"`
+	// An address from --pq-contract that an execution client has contradicted. That flag stays
+	// overruled under a leader whose client names no contract.
+	OverruledContract []byte `protobuf:"bytes,6,opt,name=overruled_contract,json=overruledContract,proto3" json:"overruled_contract,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *PQChain) Reset() {
@@ -19506,6 +19536,13 @@ func (x *PQChain) GetStateWallMs() int64 {
 		return x.StateWallMs
 	}
 	return 0
+}
+
+func (x *PQChain) GetOverruledContract() []byte {
+	if x != nil {
+		return x.OverruledContract
+	}
+	return nil
 }
 
 // AssignPQKeys gives validators their accounts, and records that the caller is about to get the
@@ -21634,7 +21671,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"generation\x12\x1e\n" +
 	"\n" +
 	"references\x18\x04 \x03(\tR\n" +
-	"references\"\x94\x05\n" +
+	"references\"\xd5\x05\n" +
 	"\x05PQKey\x12\"\n" +
 	"\tparameter\x18\x01 \x01(\fB\x04\x80\xb5\x18\x0fR\tparameter\x12\x1c\n" +
 	"\x06pubkey\x18\x02 \x01(\fB\x04\x80\xb5\x18\x0fR\x06pubkey\x12\x1c\n" +
@@ -21655,7 +21692,10 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\breplaced\x18\r \x01(\bB\x04\x80\xb5\x18\x0fR\breplaced\x12!\n" +
 	"\texport_id\x18\x14 \x01(\tB\x04\x80\xb5\x18\x0fR\bexportId\x12)\n" +
 	"\rerasure_steps\x18\x15 \x01(\rB\x04\x80\xb5\x18\x0fR\ferasureSteps\x120\n" +
-	"\x11erased_in_restore\x18\x16 \x01(\x04B\x04\x80\xb5\x18\x0fR\x0ferasedInRestore\"O\n" +
+	"\x11erased_in_restore\x18\x16 \x01(\x04B\x04\x80\xb5\x18\x0fR\x0ferasedInRestore\x12\x18\n" +
+	"\x04left\x18\x17 \x01(\bB\x04\x80\xb5\x18\x0fR\x04left\x12%\n" +
+	"\vstayed_away\x18\x18 \x01(\bB\x04\x80\xb5\x18\x0fR\n" +
+	"stayedAway\"O\n" +
 	"\tPQAccount\x12\x1c\n" +
 	"\x06number\x18\x01 \x01(\x04B\x04\x80\xb5\x18\x0fR\x06number\x12$\n" +
 	"\n" +
@@ -21684,12 +21724,13 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
 	"registered\x18\x04 \x01(\v2\x1c.keysteward.fsm.v1.PQRequestB\x04\x80\xb5\x18\x0fR\n" +
 	"registered\x12>\n" +
-	"\tas_target\x18\x05 \x01(\v2\x1b.keysteward.fsm.v1.PQTargetB\x04\x80\xb5\x18\x0fR\basTarget\"\xd4\x01\n" +
+	"\tas_target\x18\x05 \x01(\v2\x1b.keysteward.fsm.v1.PQTargetB\x04\x80\xb5\x18\x0fR\basTarget\"\x94\x02\n" +
 	"\x0fIssuedPQRequest\x12<\n" +
 	"\arequest\x18\x01 \x01(\v2\x1c.keysteward.fsm.v1.PQRequestB\x04\x80\xb5\x18\x0fR\arequest\x12\x1d\n" +
 	"\awall_ms\x18\x02 \x01(\x03B\x04\x80\xb5\x18\x0fR\x06wallMs\x12'\n" +
 	"\fstake_change\x18\x03 \x01(\tB\x04\x80\xb5\x18\x0fR\vstakeChange\x12;\n" +
-	"\ain_file\x18\x04 \x01(\v2\x1c.keysteward.fsm.v1.PQRequestB\x04\x80\xb5\x18\x0fR\x06inFile\"\xf3\x01\n" +
+	"\ain_file\x18\x04 \x01(\v2\x1c.keysteward.fsm.v1.PQRequestB\x04\x80\xb5\x18\x0fR\x06inFile\x12>\n" +
+	"\breplaced\x18\x05 \x01(\v2\x1c.keysteward.fsm.v1.PQRequestB\x04\x80\xb5\x18\x0fR\breplaced\"\xf3\x01\n" +
 	"\rSentPQRequest\x12<\n" +
 	"\arequest\x18\x01 \x01(\v2\x1c.keysteward.fsm.v1.PQRequestB\x04\x80\xb5\x18\x0fR\arequest\x12 \n" +
 	"\bcontract\x18\x02 \x01(\fB\x04\x80\xb5\x18\x0fR\bcontract\x12'\n" +
@@ -21701,7 +21742,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x05owner\x18\x01 \x01(\fB\x04\x80\xb5\x18\x0fR\x05owner\x12\x1a\n" +
 	"\x05ended\x18\x02 \x01(\bB\x04\x80\xb5\x18\x0fR\x05ended\x12:\n" +
 	"\x16effective_balance_gwei\x18\x03 \x01(\x04B\x04\x80\xb5\x18\x0fR\x14effectiveBalanceGwei\x12&\n" +
-	"\vcompounding\x18\x04 \x01(\bB\x04\x80\xb5\x18\x0fR\vcompounding\"\xc6\x01\n" +
+	"\vcompounding\x18\x04 \x01(\bB\x04\x80\xb5\x18\x0fR\vcompounding\"\xfb\x01\n" +
 	"\aPQChain\x12 \n" +
 	"\bcontract\x18\x01 \x01(\fB\x04\x80\xb5\x18\x0fR\bcontract\x12#\n" +
 	"\n" +
@@ -21710,7 +21751,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"finalBlock\x12#\n" +
 	"\n" +
 	"state_slot\x18\x04 \x01(\x04B\x04\x80\xb5\x18\x0fR\tstateSlot\x12(\n" +
-	"\rstate_wall_ms\x18\x05 \x01(\x03B\x04\x80\xb5\x18\x0fR\vstateWallMs\"B\n" +
+	"\rstate_wall_ms\x18\x05 \x01(\x03B\x04\x80\xb5\x18\x0fR\vstateWallMs\x123\n" +
+	"\x12overruled_contract\x18\x06 \x01(\fB\x04\x80\xb5\x18\x0fR\x11overruledContract\"B\n" +
 	"\fAssignPQKeys\x122\n" +
 	"\x04keys\x18\x01 \x03(\v2\x18.keysteward.fsm.v1.PQKeyB\x04\x80\xb5\x18\x0fR\x04keys\"b\n" +
 	"\vImportPQKey\x120\n" +
@@ -22384,26 +22426,27 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	219, // 309: keysteward.fsm.v1.PQValidator.as_target:type_name -> keysteward.fsm.v1.PQTarget
 	215, // 310: keysteward.fsm.v1.IssuedPQRequest.request:type_name -> keysteward.fsm.v1.PQRequest
 	215, // 311: keysteward.fsm.v1.IssuedPQRequest.in_file:type_name -> keysteward.fsm.v1.PQRequest
-	215, // 312: keysteward.fsm.v1.SentPQRequest.request:type_name -> keysteward.fsm.v1.PQRequest
-	211, // 313: keysteward.fsm.v1.AssignPQKeys.keys:type_name -> keysteward.fsm.v1.PQKey
-	211, // 314: keysteward.fsm.v1.ImportPQKey.key:type_name -> keysteward.fsm.v1.PQKey
-	214, // 315: keysteward.fsm.v1.StorePQTrees.trees:type_name -> keysteward.fsm.v1.PQTrees
-	225, // 316: keysteward.fsm.v1.IssuePQRequests.orders:type_name -> keysteward.fsm.v1.PQOrder
-	215, // 317: keysteward.fsm.v1.PQOrder.request:type_name -> keysteward.fsm.v1.PQRequest
-	216, // 318: keysteward.fsm.v1.ObservePQRequests.validators:type_name -> keysteward.fsm.v1.PQValidator
-	220, // 319: keysteward.fsm.v1.ObservePQRequests.chain:type_name -> keysteward.fsm.v1.PQChain
-	185, // 320: keysteward.fsm.v1.Identities.UsersEntry.value:type_name -> keysteward.fsm.v1.Identity
-	240, // 321: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
-	240, // 322: keysteward.fsm.v1.side:extendee -> google.protobuf.FieldOptions
-	240, // 323: keysteward.fsm.v1.payment:extendee -> google.protobuf.FieldOptions
-	241, // 324: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	0,   // 325: keysteward.fsm.v1.side:type_name -> keysteward.fsm.v1.Side
-	1,   // 326: keysteward.fsm.v1.payment:type_name -> keysteward.fsm.v1.Payment
-	327, // [327:327] is the sub-list for method output_type
-	327, // [327:327] is the sub-list for method input_type
-	325, // [325:327] is the sub-list for extension type_name
-	321, // [321:325] is the sub-list for extension extendee
-	0,   // [0:321] is the sub-list for field type_name
+	215, // 312: keysteward.fsm.v1.IssuedPQRequest.replaced:type_name -> keysteward.fsm.v1.PQRequest
+	215, // 313: keysteward.fsm.v1.SentPQRequest.request:type_name -> keysteward.fsm.v1.PQRequest
+	211, // 314: keysteward.fsm.v1.AssignPQKeys.keys:type_name -> keysteward.fsm.v1.PQKey
+	211, // 315: keysteward.fsm.v1.ImportPQKey.key:type_name -> keysteward.fsm.v1.PQKey
+	214, // 316: keysteward.fsm.v1.StorePQTrees.trees:type_name -> keysteward.fsm.v1.PQTrees
+	225, // 317: keysteward.fsm.v1.IssuePQRequests.orders:type_name -> keysteward.fsm.v1.PQOrder
+	215, // 318: keysteward.fsm.v1.PQOrder.request:type_name -> keysteward.fsm.v1.PQRequest
+	216, // 319: keysteward.fsm.v1.ObservePQRequests.validators:type_name -> keysteward.fsm.v1.PQValidator
+	220, // 320: keysteward.fsm.v1.ObservePQRequests.chain:type_name -> keysteward.fsm.v1.PQChain
+	185, // 321: keysteward.fsm.v1.Identities.UsersEntry.value:type_name -> keysteward.fsm.v1.Identity
+	240, // 322: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
+	240, // 323: keysteward.fsm.v1.side:extendee -> google.protobuf.FieldOptions
+	240, // 324: keysteward.fsm.v1.payment:extendee -> google.protobuf.FieldOptions
+	241, // 325: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	0,   // 326: keysteward.fsm.v1.side:type_name -> keysteward.fsm.v1.Side
+	1,   // 327: keysteward.fsm.v1.payment:type_name -> keysteward.fsm.v1.Payment
+	328, // [328:328] is the sub-list for method output_type
+	328, // [328:328] is the sub-list for method input_type
+	326, // [326:328] is the sub-list for extension type_name
+	322, // [322:326] is the sub-list for extension extendee
+	0,   // [0:322] is the sub-list for field type_name
 }
 
 func init() { file_fsm_fsmpb_fsm_proto_init() }

@@ -242,7 +242,7 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"pq-pool-differs":  "key {key} cannot be consolidated into {target}, which is not in the same pool",
 	"pq-replaces": "key {key} has another request that counts or is on its way: plan again to keep it, " +
 		"or replace it with --replace",
-	"pq-seed-unexported": "the export of key {key} did not include its imported post-quantum key, so the cluster " +
+	"pq-seed-unexported": "the export of key {key} did not include its post-quantum key, so the cluster " +
 		"may have the only copy: repeat the export with keysteward 0.13.0 or later, and without --bls-only",
 	"pq-sent-already": "the request of key {key} is already on the chain",
 	"pq-target-has-no-key": "key {key} cannot be consolidated into {target}, which has not requested a " +

@@ -100,8 +100,12 @@ var sentences = [conditionCount]sentence{
 	},
 	izarSource: {
 		code: "izar-source", text: "the validator is to be consolidated into another one at the Izar fork",
-		advice:    "its stake then goes to that target, wherever its own key is, unless its request is replaced",
-		adviceFor: map[Operation]string{TopUp: overThreshold, Target: overThreshold},
+		advice: "its stake then goes to that target, wherever its own key is, unless its request is replaced",
+		adviceFor: map[Operation]string{
+			TopUp: overThreshold,
+			Target: "if this consolidation is still pending then, Izar drops it and exits its source, " +
+				"so consolidate into a validator that has a post-quantum key",
+		},
 	},
 	izarSplit: {
 		code: "izar-split", text: "the move separates the source and the target of a consolidation at the Izar fork",
@@ -197,7 +201,7 @@ var sentences = [conditionCount]sentence{
 			"withdrawal; do not exit a validator that its owner still runs",
 	},
 	seedUnexported: {
-		code: "seed-unexported", text: "the key's export did not include its imported post-quantum key",
+		code: "seed-unexported", text: "the key's export did not include its post-quantum key",
 		advice: "the cluster may have the only copy, so repeat the export with keysteward 0.13.0 or later, " +
 			"and without --bls-only",
 	},

@@ -206,7 +206,7 @@ func (it *depositIteration) faultOfPQRequest(view *fsm.View, s *fsmpb.StakeChang
 	if refusal := view.RefusePQChange(s); refusal != nil {
 		return refusaltext.Of(refusal.Detail)
 	}
-	return phase.Forbids(fsm.PQRequestOnChain(view.PQValidator(op.GetPubkey())) != nil)
+	return phase.Forbids(pq.HasWorkingRequest(view, op.GetPubkey()))
 }
 
 // signChosen simulates the requests, and signs those that the contract takes.

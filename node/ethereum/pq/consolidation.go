@@ -69,7 +69,7 @@ func (j *Judge) problemOfConsolidation(source *fsmpb.Key, pubkey []byte, isOnCha
 		return TargetEnded, fmt.Sprintf("target %#x", pubkey)
 	case !bytes.Equal(t.facts.GetOwner(), j.view.OwnerOf(source)), isInOtherPool(t.own, source):
 		return OtherOwner, fmt.Sprintf("target %#x", pubkey)
-	case t.own.GetRetiredReason() == fsm.RetiredOperator:
+	case t.own.GetRetiredReason() == fsm.RetiredOperator, t.own.GetRetiredReason() == fsm.RetiredExported:
 		return TargetRetired, fmt.Sprintf("target %#x", pubkey)
 	case len(request.GetPublicKey()) > 0:
 		return j.problemOfThreshold(pubkey, t.facts, request)

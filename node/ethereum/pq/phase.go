@@ -42,7 +42,7 @@ func PhaseBefore(epochs int64) Phase {
 }
 
 // Forbids returns why a request must not be sent in this phase, or "". A first request can only
-// help. One that replaces another voids it, and the end may come between a target and its sources.
+// help. One that replaces a working one voids it, and the end may come between a target and its sources.
 func (p Phase) Forbids(replaces bool) string {
 	switch {
 	case p == PhaseClosed:

@@ -56,8 +56,8 @@ var (
 	}
 	TargetRetired = &Problem{
 		Code:   "target-retired",
-		Text:   "the target's key is retired, so the cluster would not sign for the stake",
-		Action: "bring the target back with keysteward keys unretire if it runs nowhere else, or " + replaceAdvice,
+		Text:   "the target's key is retired or exported, so the cluster would not sign for the stake",
+		Action: "bring the target back if it runs nowhere else, export its sources too, or " + replaceAdvice,
 	}
 	TargetUnregistered = &Problem{
 		Code:   "target-unregistered",

@@ -98,6 +98,8 @@ func (j *Judge) StatusOf(k *fsmpb.Key) Status {
 	switch {
 	case !hasDeposit(k):
 		return Status{}
+	case RisksLockedStake(j.view, k):
+		return Status{State: CannotTakePart, Problem: BLSCredentials}
 	case k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED, isEnding(k):
 		return Status{State: NotNeeded}
 	}
@@ -119,6 +121,26 @@ func (j *Judge) StatusOf(k *fsmpb.Key) Status {
 		s.Problem, s.Detail = ReplacementIgnored, ignored
 	}
 	return s
+}
+
+// RisksLockedStake reports whether a validator of the cluster has BLS credentials. Its stake cannot
+// be paid out, so an exit does not save it from Izar.
+func RisksLockedStake(view *fsm.View, k *fsmpb.Key) bool {
+	if credentials := view.CurrentCredentials(k); len(credentials) == 0 || credentials[0] != 0 {
+		return false
+	}
+	isOthers := k.GetRetiredReason() == fsm.RetiredExported || k.GetRetiredReason() == fsm.RetiredForeign
+	return hasDeposit(k) && !isOthers && k.GetValidatorStatus() != "withdrawal_done"
+}
+
+// HasWorkingRequest reports whether the chain has a request that gets the validator through Izar.
+// Replacing any other can do no harm, however late.
+func HasWorkingRequest(view *fsm.View, pubkey []byte) bool {
+	if fsm.PQRequestOnChain(view.PQValidator(pubkey)) == nil {
+		return false
+	}
+	problem := StatusOf(view, view.Key(pubkey)).Problem
+	return problem == nil || problem == ReplacementIgnored || problem == ThresholdTooLow
 }
 
 // DecidingRequest returns the request by which a validator's problems are judged, or nil. What the
@@ -165,9 +187,7 @@ func (j *Judge) stateOfRequest(row *fsmpb.PQValidator) Status {
 
 func (j *Judge) withoutRequest(k *fsmpb.Key) Status {
 	key := j.view.PQKeyOf(k.GetPubkey())
-	switch credentials := j.view.CurrentCredentials(k); {
-	case len(credentials) > 0 && credentials[0] == 0:
-		return Status{State: CannotTakePart, Problem: BLSCredentials}
+	switch {
 	case fsm.HasPQSecret(key) && key.GetTrees() != nil:
 		return Status{State: Built}
 	case fsm.HasPQSecret(key):

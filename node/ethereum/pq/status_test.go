@@ -89,6 +89,13 @@ func TestValidatorsThatCannotOrNeedNotTakePart(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.require(w.AddValidator("", 0), pq.CannotTakePart, pq.BLSCredentials)
+	for status, want := range map[string]*pq.Problem{
+		"active_exiting": pq.BLSCredentials, "withdrawal_possible": pq.BLSCredentials, "withdrawal_done": nil,
+	} {
+		v := w.AddValidator("", 0)
+		w.SetStatus(v, status)
+		require.Equal(t, want, pq.StatusOf(w.View(), w.View().Key(v)).Problem, status)
+	}
 	queued := w.AddValidator("", alice)
 	w.SetStatus(queued, "")
 	w.require(queued, pq.CannotTakePart, pq.NotOnChain)
@@ -204,4 +211,15 @@ func TestCounterScansAgainOnlyAfterAChange(t *testing.T) {
 	pool := c.Exact(w.View()).Pools[0]
 	require.Equal(t, []int{0, 1, 0}, []int{pool.Ready, pool.Missing, pool.WithoutFinal()})
 	require.Equal(t, source, pool.Problems[pq.TargetEnded].First.GetPubkey())
+}
+
+func TestOnlyAWorkingRequestIsProtectedFromALateReplacement(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	target, source := w.pair()
+	require.False(t, pq.HasWorkingRequest(w.View(), source))
+	w.Consolidate(source, target)
+	require.True(t, pq.HasWorkingRequest(w.View(), source))
+	w.SetStatus(target, "active_slashed")
+	require.False(t, pq.HasWorkingRequest(w.View(), source))
 }

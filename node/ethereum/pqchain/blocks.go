@@ -36,7 +36,7 @@ type rangeReader struct {
 func (g *rangeReader) read(
 	ctx context.Context, c *chain.Client, first, last uint64,
 ) (requests []request, next uint64, err error) {
-	for {
+	for hasFailed := false; ; {
 		next = min(last+1, first+g.blocks)
 		var logs chain.Logs
 		calls := []rpc.BatchElem{{Method: "eth_getLogs", Result: &logs, Args: []any{map[string]any{
@@ -51,14 +51,16 @@ func (g *rangeReader) read(
 			}
 			return requests, next, err
 		}
-		// A response that is too long or too slow fails like a lost connection.
+		// A response that is too long or too slow fails like a lost connection, and so does a refusal
+		// with an HTTP status. One more attempt gets back below a limit that grow has just crossed.
 		canShrink := next-first > 1
 		if canShrink {
 			g.blocks, g.accepted = (next-first)/2, 0
 		}
-		if err != nil {
+		if err != nil && (hasFailed || !canShrink) {
 			return nil, 0, err
 		}
+		hasFailed = hasFailed || err != nil
 		if !canShrink {
 			return nil, 0, fmt.Errorf("execution client %s refuses the logs of block %d: %w",
 				c.URL, first, calls[0].Error)

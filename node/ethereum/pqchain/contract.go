@@ -93,12 +93,18 @@ func (r *reader) readContracts(ctx context.Context, e *execution) error {
 	if err := r.readStatus(ctx, e); err != nil {
 		return err
 	}
-	if err := r.readHezeContract(ctx, e.client); err != nil {
-		return err
-	}
-	stored := common.BytesToAddress(r.session.View().PQChain().GetContract())
+	configErr := r.readHezeContract(ctx, e.client)
+	position := r.session.View().PQChain()
+	stored := common.BytesToAddress(position.GetContract())
 	named := []common.Address{r.hezeContract, r.cfg.Contract, stored}
+	if r.cfg.Contract == common.BytesToAddress(position.GetOverruledContract()) {
+		named = []common.Address{r.hezeContract, stored, r.cfg.Contract}
+	}
 	e.address = cmp.Or(named...)
+	// Providers refuse eth_config in many ways, so no failure of it stops a known contract.
+	if configErr != nil && e.address == (common.Address{}) {
+		return fmt.Errorf("%w: if it does not offer eth_config, set --pq-contract", configErr)
+	}
 	maps.DeleteFunc(r.logs, func(a common.Address, _ *logIndex) bool { return !slices.Contains(named, a) })
 	for i, address := range named {
 		if address == (common.Address{}) || slices.Index(named, address) < i {
@@ -217,6 +223,12 @@ func (r *reader) usableContract() (address common.Address, err error) {
 		return address, r.noCodeAt(e.address)
 	}
 	return r.execution.address, nil
+}
+
+// checkLogs fails unless the state has what the contract has logged.
+func (r *reader) checkLogs() error {
+	_, err := r.usableContract()
+	return cmp.Or(err, r.proposalErr)
 }
 
 // checkContractIsKnown fails if Heze has begun, so that there is a contract, but its logs are

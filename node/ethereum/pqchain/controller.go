@@ -186,10 +186,7 @@ func hasRows(view *fsm.View) bool {
 	for range view.PQKeys() {
 		return true
 	}
-	for range view.PQValidators() {
-		return true
-	}
-	return false
+	return hasRequests(view)
 }
 
 func isRequestOnItsWay(view *fsm.View) bool {
@@ -209,18 +206,15 @@ func (c *Controller) Refresh(ctx context.Context) error {
 
 // ReadLogs returns once the state has the contract's logs up to the head. It needs no beacon node.
 func (c *Controller) ReadLogs(ctx context.Context) error {
-	return c.ask(ctx, forLogs, func(_ context.Context, r *reader, _ error) error {
-		_, err := r.usableContract()
-		return cmp.Or(err, r.proposalErr)
-	})
+	return c.ask(ctx, forLogs, func(_ context.Context, r *reader, _ error) error { return r.checkLogs() })
 }
 
-// Contract returns the address of the registration contract, after checking that it has code.
+// Contract returns the address of the registration contract, once the state has its logs.
 func (c *Controller) Contract(ctx context.Context) ([]byte, error) {
 	var address common.Address
-	err := c.ask(ctx, routine, func(_ context.Context, r *reader, _ error) (err error) {
-		address, err = r.usableContract()
-		return err
+	err := c.ask(ctx, routine, func(_ context.Context, r *reader, _ error) error {
+		address, _ = r.usableContract()
+		return r.checkLogs()
 	})
 	if err != nil {
 		return nil, err
@@ -229,7 +223,8 @@ func (c *Controller) Contract(ctx context.Context) ([]byte, error) {
 }
 
 // UsersOf returns, for each of these first halves of public keys that any validator has sent or
-// registered, the BLS public keys of those validators.
+// registered, the BLS public keys of those validators. Without a beacon state the logs suffice,
+// because every registration has one.
 func (c *Controller) UsersOf(
 	ctx context.Context, parameters []leanxmss.Parameter,
 ) (map[leanxmss.Parameter][][]byte, error) {
@@ -239,7 +234,7 @@ func (c *Controller) UsersOf(
 	}
 	var users map[leanxmss.Parameter][][]byte
 	err := c.ask(ctx, forUsers, func(ctx context.Context, r *reader, failure error) (err error) {
-		if failure != nil {
+		if failure != nil && r.checkLogs() != nil {
 			return failure
 		}
 		users, err = r.usersOf(ctx, wanted)

@@ -93,7 +93,7 @@ func TestUsersComeFromLogsAndFromTheState(t *testing.T) {
 
 		s.beacon.Set(func(n *beacontest.Node) { n.Down = true })
 		_, err := s.controller.UsersOf(t.Context(), []leanxmss.Parameter{{1}})
-		require.Error(t, err)
+		require.Equal(t, hasLogs, err == nil, "%v", err)
 	}
 }
 

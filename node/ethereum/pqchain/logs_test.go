@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"slices"
+	"sync/atomic"
 	"testing"
 
 	"github.com/ethereum/go-ethereum/common"
@@ -146,7 +147,6 @@ func TestFaultyExecutionClientChangesNothing(t *testing.T) {
 		"has chain ID 1,":    replace("eth_chainId", `"0x1"`),
 		"it is syncing":      replace("eth_syncing", `{"currentBlock":"0x2","highestBlock":"0x99"}`),
 		"lacks the state":    replace("eth_getCode", "null"),
-		"eth_config":         replace("eth_config", "7"),
 		"refuses the logs": func(f *chaintest.Front) {
 			f.Refusing(func(call chaintest.Call) bool { return call.Method == "eth_getLogs" })
 		},
@@ -186,6 +186,43 @@ func TestHezesContractCountsBeforeTheFlag(t *testing.T) {
 	s.round()
 	s.requireRow(source, request, nil)
 	require.Equal(t, s.contract[:], s.row(source).GetSent().GetContract(), "a client that names none changes nothing")
+	s.newLeader()
+	s.round()
+	s.requireRow(source, request, nil)
+	require.Equal(t, s.contract[:], s.View().PQChain().GetContract(), "the flag stays overruled")
+}
+
+func TestFailureOfEthConfigStopsNoKnownContract(t *testing.T) {
+	t.Parallel()
+	s := newScene(t, chaintest.Osaka)
+	s.chain.Front.Hook(func(methods []string) bool { return methods[0] != "eth_config" }, nil)
+	require.ErrorContains(t, s.try(forOperator), "set --pq-contract")
+	withFlag(s)
+	s.newLeader()
+	source := s.ours(alice)
+	request := s.consolidate(alice, source, s.ours(alice))
+	s.refresh()
+	s.requireRow(source, request, nil)
+}
+
+func TestRangeThatOutgrowsALimitOfHTTPEndsNoRound(t *testing.T) {
+	t.Parallel()
+	s := newScene(t, chaintest.Osaka, withFlag)
+	s.round()
+	source := s.ours(alice)
+	s.growTo(30)
+	request := s.consolidate(alice, source, s.ours(alice))
+	s.reader.logs[s.contract].ranges.blocks = 2
+	var isTooLong atomic.Bool
+	s.chain.Front.Refusing(func(call chaintest.Call) bool {
+		var filter struct{ FromBlock, ToBlock hexutil.Uint64 }
+		isTooLong.Store(call.Method == "eth_getLogs" && json.Unmarshal(call.Params[0], &filter) == nil &&
+			filter.ToBlock-filter.FromBlock >= 2)
+		return false
+	})
+	s.chain.Front.Hook(nil, func([]string) bool { return !isTooLong.Load() })
+	s.round()
+	s.requireRow(source, request, nil)
 }
 
 func TestCorrectedFlagTakesBackTheVerdict(t *testing.T) {

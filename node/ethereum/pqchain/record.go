@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/ethereum/go-ethereum/common"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm"
@@ -115,12 +116,20 @@ func (r *reader) position(view *fsm.View, d demand, hasChanges bool) *fsmpb.PQCh
 		if e.counted != nil {
 			next.Contract = e.address[:]
 		}
+		switch flag := r.cfg.Contract; flag {
+		case common.Address{}:
+		case e.address:
+			next.OverruledContract = nil
+		default:
+			next.OverruledContract = flag[:]
+		}
 		next.LogsBlock, next.FinalBlock = uint64(e.status.Head.Number), max(stored.GetFinalBlock(), e.status.Final)
 	}
 	if r.state != nil {
 		next.StateSlot, next.StateWallMs = r.state.Slot, r.state.readAt.UnixMilli()
 	}
-	isNews := !bytes.Equal(next.GetContract(), stored.GetContract()) || next.GetStateWallMs() != stored.GetStateWallMs()
+	isNews := !bytes.Equal(next.GetContract(), stored.GetContract()) || next.GetStateWallMs() != stored.GetStateWallMs() ||
+		!bytes.Equal(next.GetOverruledContract(), stored.GetOverruledContract())
 	if !proto.Equal(next, stored) && (isNews || hasChanges || d >= forLogs || hasUnreadChange(view)) {
 		return next
 	}

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// statePeriod is the time between two readings of the finalized state while a request is open,
-	// and no logs say when it has arrived.
+	// statePeriod is the time between two readings of the finalized state while there are requests,
+	// and no logs say when one has arrived or was replaced.
 	statePeriod = 6 * time.Hour
 	// After a failed reading, the pause grows from one to maxStatePauses times
 	// beaconapi.Config.Every.
@@ -162,14 +162,12 @@ func (r *reader) needsState(d demand, found findings) bool {
 		return found.awaitsState
 	}
 	view := r.session.View()
-	return time.Since(time.UnixMilli(view.PQChain().GetStateWallMs())) >= statePeriod && hasOpenRequest(view)
+	return time.Since(time.UnixMilli(view.PQChain().GetStateWallMs())) >= statePeriod && hasRequests(view)
 }
 
-func hasOpenRequest(view *fsm.View) bool {
-	for row := range view.PQValidators() {
-		if fsm.PQRequestInFile(row) != nil || view.PQRequestInFlight(row) != nil || isUndecided(row) {
-			return true
-		}
+func hasRequests(view *fsm.View) bool {
+	for range view.PQValidators() {
+		return true
 	}
 	return false
 }

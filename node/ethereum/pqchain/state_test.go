@@ -207,7 +207,7 @@ func TestImportedKeyGetsItsRegistration(t *testing.T) {
 	}
 }
 
-func TestWithoutLogsStateIsReadEverySixHoursWhileARequestIsOpen(t *testing.T) {
+func TestWithoutLogsStateIsReadEverySixHoursOnceThereIsARequest(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.Crossing, withoutExecution)
 	pubkey := s.ours(alice)
@@ -230,6 +230,8 @@ func TestWithoutLogsStateIsReadEverySixHoursWhileARequestIsOpen(t *testing.T) {
 	}
 	require.Zero(t, readAgo(statePeriod-time.Minute))
 	require.Equal(t, 1, readAgo(statePeriod))
+	(&statetest.Izar{State: s.State}).Finalize(pubkey, order.GetRequest())
+	require.Equal(t, 1, readAgo(statePeriod), "the owner can still replace it")
 }
 
 func TestFaultyBeaconNodeDecidesNothing(t *testing.T) {

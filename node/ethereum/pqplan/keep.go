@@ -53,6 +53,44 @@ func separately(validators []*Validator) []*group {
 	return groups
 }
 
+// dropContradicted replaces validators by copies without their request, if that is part of a
+// consolidation which the options rule out. Without Anew, only requests that are not sent yet are
+// dropped. A target's request goes with its last source, because its threshold was chosen for them.
+func dropContradicted(validators []*Validator, o Options, limitGwei uint64) {
+	sums := make(map[validator.PublicKey]uint64)
+	for _, v := range validators {
+		if v.consolidates() {
+			sums[*v.Request.Target] += v.Gwei
+		} else {
+			sums[v.Pubkey] += v.Gwei
+		}
+	}
+	drop := func(i int) {
+		v := *validators[i]
+		v.Request, v.dropped = nil, v.Request
+		validators[i] = &v
+	}
+	lost, kept := make(map[validator.PublicKey]bool), make(map[validator.PublicKey]bool)
+	for i, v := range validators {
+		if !v.consolidates() {
+			continue
+		}
+		target := *v.Request.Target
+		isRuledOut := !o.Consolidate || (limitGwei < maxTargetGwei && sums[target] > limitGwei)
+		if o.Anew || (isRuledOut && !v.Request.Sent) {
+			lost[target] = true
+			drop(i)
+		} else {
+			kept[target] = true
+		}
+	}
+	for i, v := range validators {
+		if lost[v.Pubkey] && !kept[v.Pubkey] && v.registers() && !v.Alone && (o.Anew || !v.Request.Sent) {
+			drop(i)
+		}
+	}
+}
+
 // keep divides the validators by what is decided already. The groups have those that keep a key,
 // with their requested sources. Those that are leaving have asked for a target outside the plan.
 func keep(validators []*Validator, limitGwei uint64) (groups []*group, free, leaving []*Validator) {

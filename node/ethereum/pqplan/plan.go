@@ -34,6 +34,8 @@ type Validator struct {
 	Key      Progress
 	// Request is the request that counts or is on its way, or nil.
 	Request *Request
+	// dropped is the request instead, if the options contradict it.
+	dropped *Request
 }
 
 // Progress says how far a validator's post-quantum key is.
@@ -52,7 +54,7 @@ type Request struct {
 	Target *validator.PublicKey
 	// Threshold is in ETH, or 0 for the default.
 	Threshold uint32
-	// Sent is false while the request is only in a file.
+	// Sent is false while the request is only in a file, or waits for the funding account.
 	Sent bool
 	// Faulty is set if the request must be replaced. It does not count for a consolidation into a
 	// validator of the plan, which [New] judges itself.
@@ -64,6 +66,8 @@ type Options struct {
 	Consolidate bool
 	// TargetETH is the most that a target holds, with its rewards. 0 means the chain's maximum.
 	TargetETH uint32
+	// Anew keeps no consolidation, even if the chain has it.
+	Anew bool
 }
 
 // Plan has an entry for each validator, and says what remains to do.
@@ -81,7 +85,7 @@ type Plan struct {
 }
 
 // New plans for validators with distinct public keys, whose order does not matter. It keeps every
-// built key, and every request that would work.
+// built key, and every request that would work and that the options allow.
 func New(validators []Validator, o Options) Plan {
 	sorted := make([]*Validator, len(validators))
 	for i := range validators {
@@ -89,6 +93,7 @@ func New(validators []Validator, o Options) Plan {
 	}
 	slices.SortFunc(sorted, byIndex)
 	limit := uint64(min(cmp.Or(o.TargetETH, pqfile.MaxSweepThreshold), pqfile.MaxSweepThreshold)) * gweiPerETH
+	dropContradicted(sorted, o, limit)
 	groups, free, leaving := keep(sorted, limit)
 	if o.Consolidate {
 		groups = consolidate(groups, free, limit)
@@ -128,12 +133,14 @@ func (p *Plan) addKey(v *Validator, threshold uint32) {
 	if v.Key != Built {
 		p.KeysToBuild++
 	}
-	isKept := v.registers() && !v.Request.Faulty && v.Request.Threshold == threshold
+	r := cmp.Or(v.Request, v.dropped)
+	isKept := r != nil && r.Target == nil && !r.Faulty && r.Threshold == threshold
 	p.add(v, pqfile.Entry{Account: v.Account, SweepThreshold: threshold}, isKept, &p.Registrations)
 }
 
 func (p *Plan) addConsolidation(v *Validator, target *validator.PublicKey) {
-	isKept := v.consolidates() && *v.Request.Target == *target
+	r := cmp.Or(v.Request, v.dropped)
+	isKept := r != nil && r.Target != nil && *r.Target == *target
 	p.add(v, pqfile.Entry{Target: target}, isKept, &p.Consolidations)
 }
 
@@ -143,10 +150,11 @@ func (p *Plan) add(v *Validator, e pqfile.Entry, isKept bool, toSend *int) {
 		e.EffectiveBalance = uint32(eth)
 	}
 	p.Entries = append(p.Entries, e)
-	if !isKept || !v.Request.Sent {
+	r := cmp.Or(v.Request, v.dropped)
+	if !isKept || !r.Sent {
 		*toSend++
 	}
-	if !isKept && v.Request != nil {
+	if !isKept && r != nil {
 		p.Replacements++
 	}
 }

@@ -33,6 +33,14 @@ func plain(count int) []Validator {
 	return list
 }
 
+// unsent consolidates all into the first, in a file.
+func unsent(v []Validator) {
+	v[0].Key, v[0].Request = Built, &Request{Threshold: 97}
+	for i := 1; i < len(v); i++ {
+		v[i].Request = &Request{Target: &v[0].Pubkey}
+	}
+}
+
 func inPods(sizes ...int) (list []Validator) {
 	var pods []string
 	for pod, size := range sizes {
@@ -78,12 +86,12 @@ func TestPlans(t *testing.T) {
 	}{
 		"a key each":           {plain(2), Options{}, []string{"0:1@0", "1:1@0"}, 0},
 		"255 fit":              {plain(256), consolidating, []string{"0:255@8164", "255:1@0"}, 0},
-		"the limit is a sum":   {plain(65), Options{true, 2048}, []string{"0:63@2017", "63:2@65"}, 0},
+		"the limit is a sum":   {plain(65), Options{Consolidate: true, TargetETH: 2048}, []string{"0:63@2017", "63:2@65"}, 0},
 		"pods stay whole":      {inPods(150, 150, 100), consolidating, []string{"0:250@8004", "150:150@4803"}, 0},
 		"a large pod is split": {inPods(300, 200), consolidating, []string{"0:255@8164", "255:245@7844"}, 0},
 		"one 0x02 makes the group compound": {
 			with(plain(3), func(v []Validator) { v[2].Stake = Stake{100 * gweiPerETH, true} }),
-			Options{true, 500},
+			Options{Consolidate: true, TargetETH: 500},
 			[]string{"2:3@500"},
 			0,
 		},
@@ -151,6 +159,22 @@ func TestPlans(t *testing.T) {
 			}),
 			consolidating,
 			[]string{"0:255@8192", "255:2@65"},
+			2,
+		},
+		"a consolidation that was not sent follows the options": {
+			with(plain(3), unsent), Options{}, []string{"0:1@0", "1:1@0", "2:1@0"}, 3,
+		},
+		"and a lower limit": {
+			with(plain(3), unsent), Options{Consolidate: true, TargetETH: 65}, []string{"0:2@65", "2:1@0"}, 2,
+		},
+		"and stays under the same options": {with(plain(3), unsent), consolidating, []string{"0:3@97"}, 0},
+		"a consolidation on the chain is undone on request": {
+			with(plain(2), func(v []Validator) {
+				registered(v, 65)
+				v[1].Request = into(0)
+			}),
+			Options{Anew: true},
+			[]string{"0:1@0", "1:1@0"},
 			2,
 		},
 		"a consolidation into another pool is replaced": {

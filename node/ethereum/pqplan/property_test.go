@@ -31,7 +31,10 @@ func drawValidators(t *rapid.T) []Validator {
 }
 
 func drawOptions(t *rapid.T) Options {
-	return Options{!oneIn(t, 5), rapid.SampledFrom([]uint32{0, 0, 32, 65, 200, 2048, 5000}).Draw(t, "target")}
+	return Options{
+		Consolidate: !oneIn(t, 5),
+		TargetETH:   rapid.SampledFrom([]uint32{0, 0, 32, 65, 200, 2048, 5000}).Draw(t, "target"),
+	}
 }
 
 // drawHistory adds any keys, queued stake and requests, also those that would not work.
@@ -169,7 +172,7 @@ func TestFreshPlanHasFewKeysAndWholePods(t *testing.T) {
 		for i := range list {
 			list[i].Active = true
 		}
-		o := Options{true, drawOptions(t).TargetETH}
+		o := Options{Consolidate: true, TargetETH: drawOptions(t).TargetETH}
 		limit := uint64(cmp.Or(o.TargetETH, 8192)) * gweiPerETH
 		holdings := holdingsOf(list, New(list, o))
 		for i, a := range holdings {

@@ -87,13 +87,15 @@ func (s *surveyor) obstacleOf(k *fsmpb.Key, credentials []byte) *Obstacle {
 	_, hasAccount := fsm.PQAccountOf(k)
 	isSeen := k.GetValidatorStatus() != ""
 	switch onChain := obstacleOnChain(k); {
+	case pq.RisksLockedStake(s.view, k):
+		return BLSCredentials
 	case onChain != nil:
 		return onChain
 	case k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED:
 		return obstacleOfRetired(k)
 	case s.ending[string(k.GetPubkey())]:
 		return Exiting
-	case len(credentials) > 0 && credentials[0] != 1 && credentials[0] != compoundingPrefix:
+	case len(credentials) > 0 && s.view.OwnerOf(k) == nil:
 		return BLSCredentials
 	case isSeen && hasAccount && len(credentials) == len(validator.Credentials{}):
 		return nil
@@ -149,9 +151,10 @@ func (s *surveyor) addRequest(v *Validator, k *fsmpb.Key) {
 	if expected == nil {
 		return
 	}
+	toReplace := &fsmpb.IssuePQRequests{Replace: true}
 	v.Request = &Request{
 		Threshold: expected.GetSweepThreshold(),
-		Sent:      !s.view.NeedsPQRequest(&fsmpb.PQOrder{Pubkey: k.GetPubkey(), Request: expected}),
+		Sent:      !s.view.NeedsPQOrder(toReplace, &fsmpb.PQOrder{Pubkey: k.GetPubkey(), Request: expected}),
 	}
 	if target := expected.GetTarget(); len(target) == len(v.Pubkey) {
 		v.Request.Target = new(validator.PublicKey(target))

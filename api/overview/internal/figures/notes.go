@@ -19,6 +19,10 @@ func Notes(f *facts.Facts, items *checks.List, c *access.Caller, keys *wire.KeyF
 	if keys.Pods > 0 {
 		notes = append(notes, forkNotes(f, items, c)...)
 	}
+	if isPublic := !f.GloasAt.IsZero(); isPublic && keys.Pods > 0 && len(f.Outlook.Nodes) == 0 {
+		notes = append(notes, "The Izar fork exits every validator without a post-quantum key, and no beacon node "+
+			"has said when. Give the servers --beacon-api, and run keysteward pq list.")
+	}
 	notes = append(notes, checks.PQNotes(f, c)...)
 	if !c.Limited() {
 		notes = append(notes, auditNotes(f)...)

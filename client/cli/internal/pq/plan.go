@@ -36,7 +36,8 @@ Every validator gets a key, unless you give --consolidate. Then most validators 
 stake at Izar to a target with the same withdrawal address and pool, and exit. Only the targets
 need keys, which take hours each to build. After Izar, a consolidation cannot be undone.
 
-Planning again keeps the keys that are built, and the requests that would work.
+Planning again keeps the keys that are built, and the requests that would work. A consolidation
+that is not sent yet follows the new flags. To undo one that is on the chain, give --anew.
 
 ` + kit.ExitHelp,
 		Example: `  keysteward pq plan --pool main
@@ -59,8 +60,9 @@ Planning again keeps the keys that are built, and the requests that would work.
 		"maximum ETH of a target with its unswept rewards, from 32 to 8192 (needs --consolidate)")
 	flags.BoolVar(&f.AllowContracts, "allow-contracts", false,
 		"confirm that withdrawal addresses that are contracts can send consolidations (needs --consolidate)")
+	flags.BoolVar(&f.Anew, "anew", false, "keep no consolidation, even if the chain has it")
 	_ = cmd.MarkFlagFilename("out")
-	for _, flag := range []string{"out", "consolidate", "target-eth", "allow-contracts"} {
+	for _, flag := range []string{"out", "consolidate", "target-eth", "allow-contracts", "anew"} {
 		kit.WithoutVariable(cmd, flag)
 	}
 	kit.AddResult(cmd)

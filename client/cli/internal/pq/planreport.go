@@ -158,7 +158,7 @@ func (r planReport) printConsequences(g *kit.Grid) {
 func (r planReport) warnings() (list []string) {
 	list = append(list, r.Warnings...)
 	if n := r.cost().Replacements; n > 0 {
-		list = append(list, "the plan replaces "+format.Plural(n, "request")+" that would not work (see keysteward "+
+		list = append(list, "the plan replaces "+format.Plural(n, "request")+" (see keysteward "+
 			"pq list): a replacement voids the earlier request, so it must be finalized before registration closes")
 	}
 	for _, group := range r.LeftOut {

@@ -190,7 +190,8 @@ func (p *pqImport) checkCache(ctx context.Context, k *pqKey, tree leanxmss.Tree)
 	err = leanxmss.CheckSamples(ctx, k.Seed, cache, importSamples, 0)
 	if err != nil && ctx.Err() == nil {
 		p.warnings = append(p.warnings, fmt.Sprintf(
-			"%s cannot sign at all its leaves, so build it again on another machine, and register that key: %v",
+			"%s cannot sign at all its leaves, so build a key of another generation on another machine, "+
+				"register it, and import it: %v",
 			k.found.File, err))
 	}
 	return nil
