@@ -76,7 +76,7 @@ func TestRoutesMatchTheOpenAPIDocument(t *testing.T) {
 	bodiless := []string{
 		"/v1/session", "/v1/seal/verify", "/v1/seal/rotate",
 		"/v1/allocations/{namespace}/{pod}/lease", "/v1/tokens/{id}/confirm",
-		"/v1/cluster/members/{id}/promote", "/v1/backups/{name}/restore",
+		"/v1/cluster/members/{id}/promote", "/v1/backups/{name}/restore", "/v1/pq/refresh",
 	}
 	for _, action := range []string{"instantiate", "update", "terminate", "rotate-key", "apply", "stop"} {
 		bodiless = append(bodiless, "/v2/projects/{project}/logical-clouds/{cloud}/"+action)

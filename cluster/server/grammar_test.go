@@ -73,7 +73,7 @@ func TestGrammarGetTakesEveryKindInSingularAndPlural(t *testing.T) {
 	get := subcommand(root, "get")
 	for _, cmd := range allBelow(root)[1:] {
 		isKind := cmd.Parent() == get || subcommand(cmd, "list") != nil
-		if !isKind || cmd.Name() == "audit" || cmd.Name() == "seal" {
+		if !isKind || slices.Contains([]string{"audit", "seal", "pq"}, cmd.Name()) {
 			continue
 		}
 		singular := strings.TrimSuffix(cmd.Name(), "s")

@@ -191,6 +191,14 @@ func TestConsolidationThatWillNotWork(t *testing.T) {
 	w.Consolidate(source, other)
 	w.Must(fsmpb.NewCommand(&fsmpb.RetireKeys{Pubkeys: [][]byte{other}, Reason: fsm.RetiredOperator, Force: true}))
 	w.require(source, pq.Consolidates, pq.TargetRetired)
+
+	target, source = w.pair()
+	w.Consolidate(source, target)
+	w.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
+		Pubkey: target, Fence: w.View().Key(target).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
+	}))
+	w.Must(fsmpb.NewCommand(&fsmpb.ExportKeys{Pubkeys: [][]byte{target}, ExportId: "e", Force: true, Again: true}))
+	w.require(source, pq.Consolidates, pq.TargetRetired)
 }
 
 func TestCounterScansAgainOnlyAfterAChange(t *testing.T) {
