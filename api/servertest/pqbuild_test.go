@@ -312,11 +312,11 @@ func TestImportedKeyKeepsItsProofAndItsSeed(t *testing.T) {
 	requireProblem(t, b.askSeed(""), http.StatusConflict, problem.WrongState, "")
 }
 
-func TestRegisteredKeyIsBuiltAgainDespiteAStrangerButOnlyWithItsRoot(t *testing.T) {
+func TestRegisteredKeyIsBuiltAgainOnlyWithItsRoot(t *testing.T) {
 	t.Parallel()
 	b := newBuildBench(t, apitest.ChainID)
 	built, parameter := b.build(b.seedOf(0)), b.parameterOf(0)
-	b.chain.users[parameter] = [][]byte{b.own, make([]byte, fsm.PubkeyLength)}
+	b.chain.users[parameter] = [][]byte{b.own}
 	b.observeRegistered(append(parameter[:], parameter[:]...))
 	require.Zero(t, b.choice("").Generation)
 	b.upload(built.Key, built.XMSS.Bytes(), built.VRF.Bytes())

@@ -376,7 +376,8 @@ func TestReplacementWithdrawsRequestsThatAreNotSigned(t *testing.T) {
 	r.requireOutcomes(body, "sending", "sending", "sending", "sending")
 	r.requireOutcomes(r.plan(), "sending", "sending", "sending", "sending")
 	body.Send = false
-	r.requireOutcomes(body, "issued", "issued", "issued", "issued")
+	require.Contains(t, r.ask(body, "", r.ofPool("default")).Body.String(), "only an admin without limits")
+	require.Contains(t, r.requireOutcomes(body, "issued", "issued", "issued", "issued").Warnings[0], "withdraws")
 	require.Empty(t, slices.Collect(r.node.View().PlannedPQChanges()))
 }
 

@@ -50,7 +50,8 @@ func (s *Service) pqKeysToExport(c *httpserver.Call, pubkeys [][]byte) (keys []*
 		if view.MayLackLeaves(k) {
 			return nil, problem.New(problem.WrongState,
 				"the post-quantum key of key %s was exported before, and may have used leaves since: "+
-					"import it with its newest history, or leave it out with --bls-only", httpserver.Hex(k.GetPubkey()))
+					"import its files and the BLS keystore, with the newest history, or leave it out with --bls-only",
+				httpserver.Hex(k.GetPubkey()))
 		}
 		// A history cannot be written without the chain's root.
 		if _, err := s.requireChain(); err != nil {

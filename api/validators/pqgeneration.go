@@ -52,8 +52,7 @@ func (g *generationChoice) wasSent(k *fsmpb.PQKey) bool {
 func (g *generationChoice) servesOther(k *fsmpb.PQKey) bool {
 	isOther := func(pubkey []byte) bool { return !g.isOwn(pubkey) }
 	row := g.view.PQKey(k.GetParameter())
-	// Anybody can register a key with the same first half, which must not cost the validator its own.
-	return (slices.ContainsFunc(g.users[leanxmss.Parameter(k.GetParameter())], isOther) && !g.isOnChain(k)) ||
+	return slices.ContainsFunc(g.users[leanxmss.Parameter(k.GetParameter())], isOther) ||
 		(row != nil && isOther(row.GetPubkey()))
 }
 

@@ -65,6 +65,9 @@ func (r *registration) refuseEntry(view *fsm.View, e *orderEntry) string {
 	if fault := r.faultOfValidator(view, pubkey); fault != "" {
 		return fault
 	}
+	if r.call.Caller.Limited() && view.PQRequestInFlight(view.PQValidator(pubkey)) != nil {
+		return "the funding account is sending a request for it, which only an admin without limits can withdraw"
+	}
 	if r.body.Send && !r.isFundingAccount(view, e) {
 		return fmt.Sprintf("only its withdrawal address %s can send the request: write it to a file with --out",
 			common.BytesToAddress(view.OwnerOf(view.Key(pubkey))))

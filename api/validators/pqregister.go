@@ -72,6 +72,11 @@ func (s *Service) issuePQRequests(c *httpserver.Call, body wire.PQRegistration) 
 	defer s.pqIssuing.Unlock()
 	view := c.Node().View()
 	orders := r.judge(view)
+	isBeingSent := func(o *fsmpb.PQOrder) bool { return view.PQRequestInFlight(view.PQValidator(o.GetPubkey())) != nil }
+	if slices.ContainsFunc(orders, isBeingSent) {
+		r.warnings = append(r.warnings, "--replace withdraws the plan's requests that the funding account has not "+
+			"signed yet, so it will not send those")
+	}
 	if !dryRun {
 		orders, err = r.commit(orders)
 		if err != nil {
@@ -329,12 +334,10 @@ func (r *registration) checkKeys() error {
 func (r *registration) faultOfKey(k *fsmpb.PQKey, users [][]byte) string {
 	public := pq.KeyOf(k).PublicKey
 	message := public.PossessionMessage(uint64(r.body.Plan.ChainID), [48]byte(k.GetPubkey())) //nolint:gosec // checked
-	isOwn := func(user []byte) bool { return bytes.Equal(user, k.GetPubkey()) }
 	switch {
 	case !public.Verify(message, (*leanxmss.Signature)(k.GetTrees().GetProof())):
 		return "its proof of possession is not valid on this chain"
-	// Once the validator has sent its key, anybody can register another with the same first half.
-	case len(users) > 0 && !slices.ContainsFunc(users, isOwn):
+	case slices.ContainsFunc(users, func(user []byte) bool { return !bytes.Equal(user, k.GetPubkey()) }):
 		return "another validator has requested the same post-quantum key: run keysteward pq build again"
 	}
 	return ""

@@ -112,7 +112,8 @@ func rowOfTrees(view *fsm.View, pubkey []byte, key leanxmss.Key) (*fsmpb.PQKey, 
 		sent := fsm.PQRequestOnChain(view.PQValidator(pubkey)).GetPublicKey()
 		if bytes.HasPrefix(sent, row.GetParameter()) && !bytes.Equal(sent, key.PublicKey[:]) {
 			return nil, problem.New(problem.WrongState, "the chain has post-quantum key %#x, and not %s, so one of two "+
-				"machines is faulty: build it again, on another machine and with another --out", sent, key.PublicKey)
+				"machines is faulty: build it again, on another machine and with another --out; if that gives the "+
+				"same, register and import a key of another generation from the deposit CLI", sent, key.PublicKey)
 		}
 		return row, nil
 	}

@@ -133,14 +133,18 @@ func RisksLockedStake(view *fsm.View, k *fsmpb.Key) bool {
 	return hasDeposit(k) && !isOthers && k.GetValidatorStatus() != "withdrawal_done"
 }
 
-// HasWorkingRequest reports whether the chain has a request that gets the validator through Izar.
-// Replacing any other can do no harm, however late.
+// HasWorkingRequest reports whether the chain has a request that takes the validator's stake through
+// Izar for its owner. Replacing any other can do no harm, however late.
 func HasWorkingRequest(view *fsm.View, pubkey []byte) bool {
-	if fsm.PQRequestOnChain(view.PQValidator(pubkey)) == nil {
-		return false
+	request := fsm.PQRequestOnChain(view.PQValidator(pubkey))
+	if len(request.GetTarget()) == 0 {
+		return request != nil
 	}
-	problem := StatusOf(view, view.Key(pubkey)).Problem
-	return problem == nil || problem == ReplacementIgnored || problem == ThresholdTooLow
+	j, k := NewJudge(view), view.Key(pubkey)
+	target := j.targetOf(request.GetTarget()).facts
+	problem, _ := j.problemOfConsolidation(k, request.GetTarget(), true)
+	changesOwner := target != nil && !bytes.Equal(target.GetOwner(), view.OwnerOf(k))
+	return problem != TargetEnded && problem != TargetUnregistered && !changesOwner
 }
 
 // DecidingRequest returns the request by which a validator's problems are judged, or nil. What the

@@ -228,6 +228,13 @@ func TestOnlyAWorkingRequestIsProtectedFromALateReplacement(t *testing.T) {
 	require.False(t, pq.HasWorkingRequest(w.View(), source))
 	w.Consolidate(source, target)
 	require.True(t, pq.HasWorkingRequest(w.View(), source))
+	w.Must(fsmpb.NewCommand(&fsmpb.RetireKeys{Pubkeys: [][]byte{target}, Reason: fsm.RetiredOperator, Force: true}))
+	require.True(t, pq.HasWorkingRequest(w.View(), source), "the chain honors it")
 	w.SetStatus(target, "active_slashed")
+	require.False(t, pq.HasWorkingRequest(w.View(), source))
+
+	thief := w.AddValidator("", bob)
+	w.Register(thief, 64)
+	w.Consolidate(source, thief)
 	require.False(t, pq.HasWorkingRequest(w.View(), source))
 }

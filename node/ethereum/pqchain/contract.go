@@ -105,6 +105,11 @@ func (r *reader) readContracts(ctx context.Context, e *execution) error {
 	if configErr != nil && e.address == (common.Address{}) {
 		return fmt.Errorf("%w: if it does not offer eth_config, set --pq-contract", configErr)
 	}
+	if configErr != nil && !r.configFails {
+		r.cfg.Logger.Warn("eth_config fails, so the contract's address is not checked",
+			"contract", e.address.Hex(), "error", configErr)
+	}
+	r.configFails = configErr != nil
 	maps.DeleteFunc(r.logs, func(a common.Address, _ *logIndex) bool { return !slices.Contains(named, a) })
 	for i, address := range named {
 		if address == (common.Address{}) || slices.Index(named, address) < i {
@@ -229,6 +234,20 @@ func (r *reader) usableContract() (address common.Address, err error) {
 func (r *reader) checkLogs() error {
 	_, err := r.usableContract()
 	return cmp.Or(err, r.proposalErr)
+}
+
+// checkLogsSuffice fails if a request could be missing. From Heze on the contract's queue no longer
+// counts the logs, so they need either a beacon state or all blocks.
+func (r *reader) checkLogsSuffice() error {
+	if err := r.checkLogs(); err != nil {
+		return err
+	}
+	isBeforeHeze := !r.finality.hezeHasBegun && !r.finality.readAt.IsZero()
+	if isBeforeHeze || r.state != nil || r.execution.counted.isWhole {
+		return nil
+	}
+	return fmt.Errorf("execution client %s has dropped blocks since December 2026, and no beacon state was read: "+
+		"repair one of the two", r.execution.client.URL)
 }
 
 // checkContractIsKnown fails if Heze has begun, so that there is a contract, but its logs are

@@ -214,7 +214,7 @@ func (c *Controller) Contract(ctx context.Context) ([]byte, error) {
 	var address common.Address
 	err := c.ask(ctx, routine, func(_ context.Context, r *reader, _ error) error {
 		address, _ = r.usableContract()
-		return r.checkLogs()
+		return r.checkLogsSuffice()
 	})
 	if err != nil {
 		return nil, err
@@ -234,7 +234,7 @@ func (c *Controller) UsersOf(
 	}
 	var users map[leanxmss.Parameter][][]byte
 	err := c.ask(ctx, forUsers, func(ctx context.Context, r *reader, failure error) (err error) {
-		if failure != nil && r.checkLogs() != nil {
+		if failure != nil && r.checkLogsSuffice() != nil {
 			return failure
 		}
 		users, err = r.usersOf(ctx, wanted)

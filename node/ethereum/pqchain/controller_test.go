@@ -211,3 +211,33 @@ func TestFinalTransactionOfTheFundingAccountAdvancesThePosition(t *testing.T) {
 	s.round()
 	require.Nil(t, s.View().PQRequestInFlight(s.row(pubkey)))
 }
+
+func TestStrangersKeyCountsOnlyWithTheSameRoot(t *testing.T) {
+	t.Parallel()
+	s := newScene(t, chaintest.Osaka, withFlag)
+	own, twin := s.ours(alice), s.foreign(alice)
+	key := leanxmss.PublicKey(s.register(alice, own, 1).GetPublicKey())
+	s.register(alice, twin, 1)
+	s.round()
+	other := key
+	other[len(other)-1]++
+	logs := s.reader.execution.counted
+	logs.keys = append(logs.keys, sentKey{key: other, pubkey: [48]byte(s.foreign(bob))})
+	users, err := s.reader.usersOf(t.Context(), map[leanxmss.Parameter]bool{key.Parameter(): true})
+	require.NoError(t, err)
+	require.Equal(t, [][]byte{own, twin}, users[key.Parameter()])
+}
+
+func TestLogsOfAPrunedClientDoNotStandInForTheState(t *testing.T) {
+	t.Parallel()
+	s := newScene(t, chaintest.Crossing)
+	s.register(bob, s.foreign(bob), 1)
+	s.finalize()
+	s.chain.Front.Prune(5)
+	s.beacon.Set(func(n *beacontest.Node) { n.Down = true })
+	s.run()
+	_, err := s.controller.Contract(t.Context())
+	require.ErrorContains(t, err, "has dropped blocks")
+	_, err = s.controller.UsersOf(t.Context(), []leanxmss.Parameter{{1}})
+	require.Error(t, err)
+}

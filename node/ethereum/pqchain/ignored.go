@@ -48,7 +48,7 @@ func (r *reader) whyIgnored(log *request, v headValidator) string {
 		return r.whyConsolidationIgnored(log)
 	}
 	parameter := leanxmss.PublicKey(log.body.GetPublicKey()).Parameter()
-	isOfOther := func(k registeredKey) bool { return k.parameter == parameter && uint64(k.index) != v.index }
+	isOfOther := func(k registeredKey) bool { return k.key.Parameter() == parameter && uint64(k.index) != v.index }
 	if i := slices.IndexFunc(r.state.keys, isOfOther); i >= 0 {
 		return fmt.Sprintf("validator %d has registered the same key", r.state.keys[i].index)
 	}

@@ -57,9 +57,9 @@ type mark struct{ block, pubkeyHash uint64 }
 
 // sentKey is a request with a key, from any validator.
 type sentKey struct {
-	parameter leanxmss.Parameter
-	pubkey    validator.PublicKey
-	block     uint64
+	key    leanxmss.PublicKey
+	pubkey validator.PublicKey
+	block  uint64
 }
 
 // logIndex has the logs of one contract before the block next.
@@ -68,7 +68,9 @@ type logIndex struct {
 	seed    maphash.Seed
 	ranges  rangeReader
 
-	next uint64
+	// isWhole is false if the client has dropped blocks that could have logs.
+	isWhole bool
+	next    uint64
 	// The blocks before settled are final. If there are later ones, tip is the hash of the last, or
 	// zero if their reading has failed.
 	settled uint64
@@ -143,7 +145,7 @@ func (x *logIndex) update(
 }
 
 // findStart sets next to the first block whose logs are unread, or were removed by a reorg.
-func (x *logIndex) findStart(ctx context.Context, c *chain.Client, s chain.Status) (err error) {
+func (x *logIndex) findStart(ctx context.Context, c *chain.Client, s chain.Status) error {
 	head := uint64(s.Head.Number)
 	switch {
 	case x.next == 0:
@@ -151,8 +153,14 @@ func (x *logIndex) findStart(ctx context.Context, c *chain.Client, s chain.Statu
 		if s.Head.Time >= earliestContract { // Test chains can have any time.
 			since = earliestContract
 		}
-		x.next, err = firstBlockAt(ctx, c, since, head)
-		x.settled = x.next
+		first, err := firstBlockAt(ctx, c, since, head)
+		var before *chain.Block
+		if err == nil && first > 1 {
+			err = c.AllButPruned(ctx, chain.GetBlock(first-1, &before))
+		}
+		if err == nil {
+			x.next, x.settled, x.isWhole = first, first, first == 1 || before != nil
+		}
 		return err
 	case x.next > head+1:
 		return fmt.Errorf("execution client %s is at block %d, but block %d was read already: wait until it has synced",
@@ -212,7 +220,7 @@ func (x *logIndex) add(r request) {
 	r.position = len(x.marks)
 	x.marks = append(x.marks, mark{r.block, x.hash(r.pubkey)})
 	if key := r.body.GetPublicKey(); len(key) > 0 {
-		x.keys = append(x.keys, sentKey{leanxmss.PublicKey(key).Parameter(), r.pubkey, r.block})
+		x.keys = append(x.keys, sentKey{leanxmss.PublicKey(key), r.pubkey, r.block})
 	}
 	if list, isFollowed := x.followed[r.pubkey]; isFollowed {
 		x.followed[r.pubkey] = append(list, r)

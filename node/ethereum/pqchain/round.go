@@ -27,6 +27,7 @@ type reader struct {
 	// hezeContract is the last address that an execution client has named. It outlasts a failover
 	// to a client that names none.
 	hezeContract common.Address
+	configFails  bool
 	logs         map[common.Address]*logIndex
 	// execution is nil unless this round has read all logs. executionErr then says why, if there is
 	// an execution client.

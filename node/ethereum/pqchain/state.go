@@ -54,8 +54,8 @@ type finalState struct {
 }
 
 type registeredKey struct {
-	parameter leanxmss.Parameter
-	index     uint32
+	key   leanxmss.PublicKey
+	index uint32
 }
 
 // lacks reports whether the validator has a registration that was not kept.
@@ -215,7 +215,7 @@ func (s *finalState) add(e beaconapi.PQRegistration, isWanted bool) error {
 	}
 	s.registered.Set(e.Index)
 	if e.Target == e.Index {
-		s.keys = append(s.keys, registeredKey{leanxmss.Parameter(e.Data[:]), uint32(e.Index)})
+		s.keys = append(s.keys, registeredKey{leanxmss.PublicKey(e.Data[:]), uint32(e.Index)})
 	}
 	if isWanted {
 		s.entries[e.Index] = e

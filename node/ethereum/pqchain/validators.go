@@ -159,7 +159,21 @@ func (r *reader) usersOf(
 	ctx context.Context, wanted map[leanxmss.Parameter]bool,
 ) (map[leanxmss.Parameter][][]byte, error) {
 	users := make(map[leanxmss.Parameter][][]byte)
-	add := func(parameter leanxmss.Parameter, pubkey validator.PublicKey) {
+	// Anybody can register a key with the first half of one that the cluster's validator has sent.
+	// With another root it is another key, and must not cost that validator its own.
+	own := make(map[leanxmss.Parameter][]leanxmss.PublicKey)
+	view := r.session.View()
+	for row := range view.PQValidators() {
+		if sent := fsm.PQRequestOnChain(row).GetPublicKey(); len(sent) > 0 && view.Key(row.GetPubkey()) != nil {
+			key := leanxmss.PublicKey(sent)
+			own[key.Parameter()] = append(own[key.Parameter()], key)
+		}
+	}
+	add := func(key leanxmss.PublicKey, pubkey validator.PublicKey) {
+		parameter := key.Parameter()
+		if own[parameter] != nil && !slices.Contains(own[parameter], key) {
+			return
+		}
 		isSame := func(other []byte) bool { return bytes.Equal(other, pubkey[:]) }
 		if !slices.ContainsFunc(users[parameter], isSame) {
 			users[parameter] = append(users[parameter], pubkey[:])
@@ -168,15 +182,15 @@ func (r *reader) usersOf(
 	if r.execution != nil {
 		for _, x := range r.execution.indexes() {
 			for _, k := range x.keys {
-				if wanted[k.parameter] {
-					add(k.parameter, k.pubkey)
+				if wanted[k.key.Parameter()] {
+					add(k.key, k.pubkey)
 				}
 			}
 		}
 	}
 	registered, err := r.registeredKeys(ctx, wanted)
 	for _, k := range registered {
-		add(k.parameter, r.names[uint64(k.index)])
+		add(k.key, r.names[uint64(k.index)])
 	}
 	return users, err
 }
@@ -190,7 +204,7 @@ func (r *reader) registeredKeys(
 	}
 	var indexes []uint64
 	for _, k := range r.state.keys {
-		if wanted[k.parameter] {
+		if wanted[k.key.Parameter()] {
 			keys = append(keys, k)
 			indexes = append(indexes, uint64(k.index))
 		}
