@@ -98,4 +98,12 @@ func TestRestoreNamesTheAccountSeedsThatItDiscards(t *testing.T) {
 		require.Equal(t, &discarded, read[wire.RestoredBackup](t, h.restore(file, query)).DiscardedAccountSeeds)
 	}
 	require.Equal(t, discarded, read[wire.Restore](t, h.get("/v1/restore")).DiscardedAccountSeeds)
+
+	request := wire.PQSeedRequest{ChainID: 1, Validators: []wire.PQAccount{{Pubkey: discarded[0]}}}
+	var err error
+	_, request.Recipient, err = wire.NewRecipient(wire.KEMX25519)
+	require.NoError(t, err)
+	w := (&buildBench{harness: h, request: request}).askSeed("")
+	require.Equal(t, http.StatusConflict, w.Code, "a builder is told, and does not wait in silence")
+	require.Contains(t, w.Body.String(), "restore status")
 }

@@ -182,9 +182,7 @@ func (r *registration) ownKey(view *fsm.View, field, text string) (*fsmpb.Key, e
 func (r *registration) checkMeans() error {
 	switch {
 	case r.call.Node().View().RestoreOpen():
-		// A client would repeat the state machine's refusal in silence, while the deadline nears.
-		return problem.New(problem.WrongState,
-			"the restore of a backup is not confirmed: follow keysteward restore status, and repeat the command")
+		return restoreIsOpen()
 	case r.cfg.Beacon == nil || r.cfg.PQ.Chain == nil:
 		return problem.New(problem.WrongState,
 			"the servers have no beacon node to check the validators: start them with --beacon-api")

@@ -32,6 +32,10 @@ func (s *Service) discloseAccountSeeds(c *httpserver.Call, body wire.PQSeedReque
 			return httpserver.Answer{}, err
 		}
 	}
+	// A dry run goes on, so that a builder can upload the caches that the restored cluster lacks.
+	if !dryRun && c.Node().View().RestoreOpen() {
+		return httpserver.Answer{}, restoreIsOpen()
+	}
 	choices, err := s.chooseGenerations(c, body)
 	if err != nil {
 		return httpserver.Answer{}, err
