@@ -64,6 +64,7 @@ linters:
             - "!${config-path}/client/signerproxy/sim*_test.go" # runs the proxy against the leader's real code
             - "!${config-path}/client/cli/internal/mistakes/*_test.go" # runs commands against real servers
             - "!${config-path}/client/cli/poolfields_test.go" # continues the server's round trip of a pool
+            - "!${config-path}/client/cli/pqlist_test.go" # compares the command's states with the server's
             - "${config-path}/api/{attention,pqwire,restoreadvice,wire}/*.go"
             - "${config-path}/node/{atomicfile,format,logqueue,outside,redial,reload,shell,sleep,textfile}/**.go"
             - "${config-path}/node/backup/*.go"

@@ -330,10 +330,11 @@ func (w pqTxn) storeTrees(c *fsmpb.StorePQTrees) Result {
 	hasRoots := len(t.GetPublicKey()) == pqKeyLength && len(t.GetVrfRoot()) == pqKeyLength
 	hasHashes := len(t.GetXmssCacheSha256()) == hashLength && len(t.GetVrfCacheSha256()) == hashLength
 	old := k.GetTrees()
+	isSame := bytes.Equal(old.GetPublicKey(), t.GetPublicKey()) && bytes.Equal(old.GetVrfRoot(), t.GetVrfRoot())
 	switch {
 	case !hasRoots || !hasHashes || len(t.GetProof()) != pqProofLength:
 		return Result{Refusal: refusePQInvalid(name)}
-	case old != nil && (!bytes.Equal(old.GetPublicKey(), t.GetPublicKey()) || !bytes.Equal(old.GetVrfRoot(), t.GetVrfRoot())):
+	case old != nil && !isSame:
 		return Result{Refusal: refusePQTreesDiffer(name)}
 	case old != nil:
 		return Result{}

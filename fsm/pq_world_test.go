@@ -272,22 +272,21 @@ func (w *pqWorld) onItsWay(pubkey []byte) *fsmpb.PQRequest {
 
 // leave judges a request that leaves the cluster.
 func (w *pqWorld) leave(pubkey []byte, request *fsmpb.PQRequest, way string) {
-	id := string(pubkey)
 	target := string(request.GetTarget())
 	w.left[fmt.Sprint(way, target != "")]++
 	last := w.onItsWay(pubkey)
 	w.forbid(proto.Equal(last, request), "a request is repeated")
-	for _, other := range []*fsmpb.PQRequest{last, w.files[id]} {
+	for _, other := range []*fsmpb.PQRequest{last, w.files[string(pubkey)]} {
 		replaces := other != nil && !proto.Equal(other, request)
-		w.forbid(replaces && !proto.Equal(w.allowed[id], request), "a request replaces another")
+		w.forbid(replaces && !proto.Equal(w.allowed[string(pubkey)], request), "a request replaces another")
 	}
 	if target == "" {
-		key := string(request.GetPublicKey()[:min(len(request.GetPublicKey()), parameterLength)])
-		w.forbid(!w.hasSecret[key] || !w.built[key], "the key could not sign")
+		key := request.GetPublicKey()[:min(len(request.GetPublicKey()), parameterLength)]
+		w.forbid(!w.hasSecret[string(key)] || !w.built[string(key)], "the key could not sign")
 		return
 	}
-	w.forbid(!bytes.Equal(w.owners[id], w.owners[target]), "a stake goes to another address")
-	w.forbid(w.pools[id] != w.pools[target], "a stake goes to another pool")
+	w.forbid(!bytes.Equal(w.owners[string(pubkey)], w.owners[target]), "a stake goes to another address")
+	w.forbid(w.pools[string(pubkey)] != w.pools[target], "a stake goes to another pool")
 	planned := w.r.View().PQRequestInFlight(w.r.View().PQValidator([]byte(target)))
 	hasKey := func(r *fsmpb.PQRequest) bool { return len(r.GetPublicKey()) > 0 }
 	inFile := way == "file" && (hasKey(w.files[target]) || hasKey(planned) ||

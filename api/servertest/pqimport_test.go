@@ -27,7 +27,7 @@ func (h *harness) pqImportOf(pubkey validator.PublicKey, sentLetter byte) string
 	h.Helper()
 	seed, err := leanxmss.AccountSeedFromBytes(bytes.Repeat([]byte{'a'}, leanxmss.SeedLength))
 	require.NoError(h, err)
-	built, err := leanxmss.Build(h.T.Context(), seed, leanxmss.Size{XMSS: 1, VRF: 1}, leanxmss.Options{})
+	built, err := leanxmss.Build(h.Context(), seed, leanxmss.Size{XMSS: 1, VRF: 1}, leanxmss.Options{})
 	require.NoError(h, err)
 	signer, err := leanxmss.NewSigner(seed, built.Key, built.XMSS)
 	require.NoError(h, err)

@@ -200,8 +200,9 @@ func (r *registry) requireOutcomes(body wire.PQRegistration, want ...string) wir
 	require.Equal(r.T, http.StatusOK, w.Code, w.Body.String())
 	answer := read[wire.PQRequests](r.T, w)
 	require.Len(r.T, answer.Requests, len(want))
-	for i, result := range answer.Requests {
-		require.Contains(r.T, string(result.Outcome)+" "+result.Reason, want[i], "result %d", i)
+	for i, wanted := range want {
+		result := answer.Requests[i]
+		require.Contains(r.T, string(result.Outcome)+" "+result.Reason, wanted, "result %d", i)
 		require.Equal(r.T, result.Outcome == wire.PQOutcomeIssued && !body.Send, result.Calldata != "")
 	}
 	return answer

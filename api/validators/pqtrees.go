@@ -111,9 +111,10 @@ func rowOfTrees(view *fsm.View, pubkey []byte, key leanxmss.Key) (*fsmpb.PQKey, 
 		// The chain has a proof by this key, perhaps at the same leaf.
 		sent := fsm.PQRequestOnChain(view.PQValidator(pubkey)).GetPublicKey()
 		if bytes.HasPrefix(sent, row.GetParameter()) && !bytes.Equal(sent, key.PublicKey[:]) {
-			return nil, problem.New(problem.WrongState, "the chain has post-quantum key %#x, and not %s, so one of two "+
-				"machines is faulty: build it again, on another machine and with another --out; if that gives the "+
-				"same, register and import a key of another generation from the deposit CLI", sent, key.PublicKey)
+			return nil, problem.New(problem.WrongState, "the chain has post-quantum key %#x, and not %s, "+
+				"so one of two machines is faulty: build it again, on another machine and with another --out; "+
+				"if that gives the same, register and import a key of another generation from the deposit CLI",
+				sent, key.PublicKey)
 		}
 		return row, nil
 	}

@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"context"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -99,7 +100,7 @@ func TestBuildStoresEachKeyOnceAndWritesNoSecret(t *testing.T) {
 	require.Contains(t, got.err, want.Key.PublicKey.String())
 	secret, err := seed.Bytes()
 	require.NoError(t, err)
-	require.NotContains(t, got.out+got.err, fmt.Sprintf("%x", secret))
+	require.NotContains(t, got.out+got.err, hex.EncodeToString(secret))
 
 	again := s.build("")
 	require.Empty(t, again.Built)

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 
@@ -87,8 +88,8 @@ func (k ownKey) history(t *testing.T, root byte, entry signinghistory.LeafKey) [
 }
 
 func usedLeaves(ends ...uint32) (entry signinghistory.LeafKey) {
-	for i := 0; i < len(ends); i += 2 {
-		entry.Used = append(entry.Used, signinghistory.LeafRange{First: ends[i], Last: ends[i+1]})
+	for pair := range slices.Chunk(ends, 2) {
+		entry.Used = append(entry.Used, signinghistory.LeafRange{First: pair[0], Last: pair[1]})
 	}
 	return entry
 }

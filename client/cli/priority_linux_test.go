@@ -15,7 +15,7 @@ func TestEveryThreadOfABuilderHasTheLowestPriority(t *testing.T) {
 	t.Parallel()
 	const inChild = "TEST_LOWERS_PRIORITY"
 	if os.Getenv(inChild) == "" {
-		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$") //nolint:gosec // this program
+		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
 		child.Env = append(os.Environ(), inChild+"=1")
 		out, err := child.CombinedOutput()
 		require.NoError(t, err, "%s", out)

@@ -55,12 +55,12 @@ func (s *kubeCluster) planFor(t *testing.T, keysOfPods map[string][]string) pqfi
 	var deposits wire.DepositPage
 	require.NoError(t, json.Unmarshal([]byte(s.keysteward(t, "deposits", "list", "--output", "json")), &deposits))
 	require.NotEmpty(t, deposits.Deposits)
-	plan := pqfile.Plan{ChainID: uint64(deposits.Deposits[0].ChainID)} //nolint:gosec // positive
+	plan := pqfile.Plan{ChainID: uint64(deposits.Deposits[0].ChainID)}
 	var page wire.KeyPage
 	require.NoError(t, json.Unmarshal([]byte(s.keysteward(t, "keys", "list", "--output", "json")), &page))
 	accounts := make(map[string]uint64)
 	for _, key := range page.Keys {
-		accounts[key.Pubkey] = uint64(key.Index) //nolint:gosec // not negative
+		accounts[key.Pubkey] = uint64(key.Index)
 	}
 	for _, keys := range keysOfPods {
 		for _, key := range keys {

@@ -29,7 +29,9 @@ const finalityEpochs = 2
 
 // Execution is the development chain, which has no reorgs.
 type Execution interface {
+	// HeaderByNumber returns the head for nil.
 	HeaderByNumber(ctx context.Context, number *big.Int) (*types.Header, error)
+	// FilterLogs returns the logs in the order of the chain.
 	FilterLogs(ctx context.Context, q ethereum.FilterQuery) ([]types.Log, error)
 }
 

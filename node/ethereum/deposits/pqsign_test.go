@@ -3,6 +3,7 @@ package deposits
 import (
 	"bytes"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"math/big"
@@ -98,6 +99,8 @@ func (s *pqScene) logged() (rows []*fsmpb.PQValidator) {
 }
 
 // readLogs stands for package pqchain.
+//
+//nolint:contextcheck // the chain has the test's context
 func (s *pqScene) readLogs(context.Context) error {
 	head := s.Head().Number.Uint64()
 	rows := s.logged()
@@ -145,10 +148,10 @@ func (s *pqScene) requireSentOnce() {
 	s.runUntilStable(s.controller(), s.Begin())
 	var want, got []string
 	for _, o := range s.orders {
-		want = append(want, fmt.Sprintf("%x", pq.Calldata(o.GetPubkey(), o.GetRequest(), nil)))
+		want = append(want, hex.EncodeToString(pq.Calldata(o.GetPubkey(), o.GetRequest(), nil)))
 	}
 	for _, row := range s.logged() {
-		got = append(got, fmt.Sprintf("%x", pq.Calldata(row.GetPubkey(), row.GetSent().GetRequest(), nil)))
+		got = append(got, hex.EncodeToString(pq.Calldata(row.GetPubkey(), row.GetSent().GetRequest(), nil)))
 	}
 	require.Equal(s.t, want, got, s.Detail())
 	require.False(s.t, hasAny(s.Machine.View().OpenStakeChanges()) || hasAny(s.Machine.View().PlannedPQChanges()))

@@ -35,7 +35,8 @@ func ParseCalldata(calldata []byte) (pubkey []byte, r *fsmpb.PQRequest, proof []
 		return nil, nil, nil, fmt.Errorf("a request has %d bytes: expected %d or %d",
 			len(calldata), consolidationLength, registrationLength)
 	}
-	pubkey, data, rest := calldata[:pubkeyLength], calldata[pubkeyLength:consolidationLength], calldata[consolidationLength:]
+	pubkey = calldata[:pubkeyLength]
+	data, rest := calldata[pubkeyLength:consolidationLength], calldata[consolidationLength:]
 	if len(rest) == 0 {
 		r = RequestOf(data, 0)
 	} else {

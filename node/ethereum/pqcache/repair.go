@@ -66,6 +66,7 @@ func (r *repairer) run(ctx context.Context) {
 
 // round fetches missing caches, and reports those that stay missing.
 func (r *repairer) round(ctx context.Context, view *fsm.View, missing []File) (left, fetched int) {
+	//nolint:gosec // the order only spreads the load
 	rand.Shuffle(len(missing), func(i, j int) { missing[i], missing[j] = missing[j], missing[i] })
 	located := r.locate(ctx, missing, false)
 	slices.SortStableFunc(located, func(a, b Copies) int { return a.Members - b.Members })

@@ -25,6 +25,7 @@ func (s *Store) scrub(ctx context.Context) {
 	for next := time.Now().Add(scrubDelay); sleep.For(ctx, time.Until(next)) == nil; {
 		next = time.Now().Add(scrubPass)
 		files := slices.Collect(Files(s.cfg.Node.View()))
+		//nolint:gosec // the order need not be secret
 		rand.Shuffle(len(files), func(i, j int) { files[i], files[j] = files[j], files[i] })
 		for _, f := range files {
 			content, err := s.openOwn(f)

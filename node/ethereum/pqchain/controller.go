@@ -69,7 +69,9 @@ type Config struct {
 
 // Session is the leadership session in which the controller runs.
 type Session interface {
+	// View returns the present state.
 	View() *fsm.View
+	// Propose fails once the session has ended.
 	Propose(ctx context.Context, cmd *fsmpb.Command) (any, error)
 }
 

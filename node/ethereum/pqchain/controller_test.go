@@ -116,6 +116,7 @@ func TestHangingNodeHoldsNeitherACallerNorTheSession(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.Crossing)
 	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
 	s.beacon.Set(func(n *beacontest.Node) { n.Hangs, n.Before = true, cancel })
 	stop := s.run()
 	require.ErrorIs(t, s.controller.Refresh(ctx), context.Canceled)

@@ -128,7 +128,8 @@ func (r *reader) position(view *fsm.View, d demand, hasChanges bool) *fsmpb.PQCh
 	if r.state != nil {
 		next.StateSlot, next.StateWallMs = r.state.Slot, r.state.readAt.UnixMilli()
 	}
-	isNews := !bytes.Equal(next.GetContract(), stored.GetContract()) || next.GetStateWallMs() != stored.GetStateWallMs() ||
+	isNews := !bytes.Equal(next.GetContract(), stored.GetContract()) ||
+		next.GetStateWallMs() != stored.GetStateWallMs() ||
 		!bytes.Equal(next.GetOverruledContract(), stored.GetOverruledContract())
 	if !proto.Equal(next, stored) && (isNews || hasChanges || d >= forLogs || hasUnreadChange(view)) {
 		return next

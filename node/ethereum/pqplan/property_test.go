@@ -72,7 +72,7 @@ func holdingsOf(list []Validator, p Plan) map[int]*holding {
 		}
 		h := holdings[indexOf(*cmp.Or(e.Target, &e.Pubkey))]
 		h.members = append(h.members, v)
-		h.hasNew = h.hasNew || (e.Target != nil && !(v.consolidates() && *v.Request.Target == *e.Target))
+		h.hasNew = h.hasNew || (e.Target != nil && (!v.consolidates() || *v.Request.Target != *e.Target))
 		for _, s := range append([]Stake{v.Stake}, v.Incoming...) {
 			eth := float64(s.Gwei) / gweiPerETH
 			h.stake += eth

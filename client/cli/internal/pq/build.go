@@ -78,7 +78,7 @@ func (f *buildFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, na
 	if f.out == "" || f.out == "-" {
 		return kit.Usagef("--out %q: expected a folder for checkpoints and caches", f.out)
 	}
-	c, err := f.Open(cmd, a)
+	c, err := f.Open(cmd, a) //nolint:contextcheck // it takes the command's context
 	if err != nil {
 		return err
 	}

@@ -66,6 +66,8 @@ func (a *audit) executes(p payment, op wire.StakeOperation) bool {
 	case wire.StakeOperationKindConsolidation:
 		contract = params.ConsolidationQueueAddress
 		input = op.Pubkey + op.Target[len("0x"):]
+	case wire.StakeOperationKindPqRequest:
+		return false // The chaos test sends none.
 	case wire.StakeOperationKindWithdrawal, wire.StakeOperationKindExit:
 	}
 	return p.to == contract && hexutil.Encode(p.input) == input && p.wei.Cmp(big.NewInt(maxRequestWei)) <= 0

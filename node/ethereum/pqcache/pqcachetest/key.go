@@ -46,7 +46,7 @@ func (k Key) Cache(tree leanxmss.Tree) []byte {
 	if tree == leanxmss.VRF {
 		height, level = k.Size.VRF, (k.Size.VRF+1)/2
 	}
-	header := []byte{version, byte(level), 0, 0, 0, 0} //nolint:gosec // at most 16
+	header := []byte{version, byte(level), 0, 0, 0, 0}
 	header = binary.LittleEndian.AppendUint32(header, uint32(math.MaxUint32)>>(leanxmss.Height-height))
 	return append(header, bytes.Repeat([]byte{k.number}, tree.CacheLength(k.Size)-len(header))...)
 }
