@@ -224,7 +224,7 @@ func TestPQRefreshReadsTheChainOrSaysWhyNot(t *testing.T) {
 			return err
 		}}
 	})
-	require.Contains(t, h.admin(http.MethodPost, path, "", http.StatusServiceUnavailable).Body.String(), "is pruned")
+	require.Contains(t, h.admin(http.MethodPost, path, "", http.StatusConflict).Body.String(), "is pruned")
 	h.admin(http.MethodPost, path, "", http.StatusNoContent)
 	require.Empty(t, answers)
 }

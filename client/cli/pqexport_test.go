@@ -108,7 +108,7 @@ func TestSeedIsErasedOnlyAfterAnExportWithIt(t *testing.T) {
 	sh.refusesWith(t, "only copy", erase...)
 	isOld.Store(true)
 	require.Contains(t, sh.completes(t, exportTo(out, pubkey)...).err, "also has a post-quantum key")
-	sh.refusesWith(t, "did not include its imported post-quantum key", erase...)
+	sh.refusesWith(t, "did not include its post-quantum key", erase...)
 	isOld.Store(false)
 	sh.completes(t, exportTo(out, pubkey)...)
 	sh.completes(t, erase...)
@@ -134,7 +134,7 @@ func TestPQKeyThatWasAwayNeedsItsHistory(t *testing.T) {
 
 	require.Contains(t, sh.completes(t, "keys", "import", first, "--bls-only").err, "may have used leaves since")
 	sh.completes(t, "keys", "confirm-stopped", pubkey.String())
-	sh.refusesWith(t, "import it with its newest history", exportTo(second, pubkey)...)
+	sh.refusesWith(t, "with the newest history", exportTo(second, pubkey)...)
 	sh.completes(t, "keys", "import", first)
 	sh.completes(t, exportTo(second, pubkey)...)
 	_, history := readExportedKey(t, second)

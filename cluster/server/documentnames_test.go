@@ -32,7 +32,8 @@ var foreignNames = strings.Fields(`
 	CreateContainerConfigError PodCouldHaveRunningContainers Retain observedGeneration NAMESPACE_NAME
 	allowEmptyServices terminationGracePeriod RecoverCluster VerifyLeader compat close_notify
 	RequiresMountsFor SSL_CERT_DIR copytruncate dmesg micromamba mlockall openssl syncfs tss
-	eth1 hashtree deposit_events EDIT FUZZTIME SHA256SUMS integration`)
+	eth1 hashtree deposit_events EDIT FUZZTIME SHA256SUMS integration
+	registerPQMaterial keyIndex pqData`)
 
 // sources has the paths of the Go files, and the names that the source files use outside of prose.
 type sources struct {
