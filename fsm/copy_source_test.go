@@ -28,10 +28,11 @@ var partialCopies = map[string]string{
 	"createToken: Token":          "Cloud User Pod MaxKeys Pools ExtendedWallMs Allowance Suspended Revoked",
 	"endRestoreQuarantine: Proof": "Second Check ActiveEpoch RanElsewhere",
 	"keepAccounts: Account":       "Stop ResumedNonce GivenUp UnknownForks",
-	"knownOrNew: PQKey":           "Account Sealed Trees Requested Replaced",
-	"nameOnly: Pod":               "Uid",
-	"openAccount: Account":        "Stop ResumedNonce GivenUp UnknownForks",
-	"recordProof: Proof":          "Check ActiveEpoch RanElsewhere",
+	"knownOrNew: PQKey": "Account Sealed Trees Requested Replaced " +
+		"ExportId ErasureSteps ErasedInRestore Left StayedAway",
+	"nameOnly: Pod":        "Uid",
+	"openAccount: Account": "Stop ResumedNonce GivenUp UnknownForks",
+	"recordProof: Proof":   "Check ActiveEpoch RanElsewhere",
 	"removeRow: Certificate": "RequestName RequestUid Pem Serial NotBeforeWallMs NotAfterWallMs " +
 		"RenewWallMs Wanted Applied Code Detail UserOnly AccountRevision RejectedSerial " +
 		"RejectedWallMs Remarks DeleteNamespace",

@@ -64,7 +64,7 @@ type poolTxn struct{ *entryTxn }
 //   - Planning: planDeposit, firstUnpaidDeposit, maySign and retireCanceledDeposits.
 //   - Accounts: account, checkGenesis, moveNonce, and their stops (recordStop, addStop).
 //   - Progress: depositStatus and recordStepTime.
-//   - To post-quantum requests: pqAccount and planPQChange.
+//   - To post-quantum requests: pqAccount, planPQChange and finishStakeChange.
 //   - To restores: rewindStakeChanges.
 type depositTxn struct{ *entryTxn }
 

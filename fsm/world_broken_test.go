@@ -87,7 +87,7 @@ var brokenRules = map[string]brokenRule{
 	"erased imports are named":        {"restore_blocks.go", "IsErased(saved) ||", ""},
 	"staked keys are not erased": {
 		"key_erase.go",
-		"case IsErased(k), IsWithdrawn(k):",
+		"case !w.view().HasOwnSecret(k), IsWithdrawn(k):",
 		`case k.GetRetiredReason() != "":`,
 	},
 

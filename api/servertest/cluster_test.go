@@ -141,7 +141,8 @@ func TestHeadAnswersLikeGet(t *testing.T) {
 	}
 	fill := strings.NewReplacer(
 		"/v1/events",
-		"/v1/events?follow=false", "{view}", "overview", "{action}", "release?object=default/web-0",
+		"/v1/events?follow=false", "/v1/pq/room", "/v1/pq/room?bytes=1",
+		"{view}", "overview", "{action}", "release?object=default/web-0",
 		"{namespace}", "default", "{pod}", "web-0", "{pubkey}", a.Keys[0], "{profile}", "heap",
 		"{project}", "p", "{cloud}", "c", "{reference}", "r1", "{provider}", "cp", "{cluster}",
 		"one", "{permission}", "view",
