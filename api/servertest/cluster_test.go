@@ -141,8 +141,7 @@ func TestHeadAnswersLikeGet(t *testing.T) {
 	}
 	fill := strings.NewReplacer(
 		"/v1/events",
-		"/v1/events?follow=false", "/v1/pq/room", "/v1/pq/room?bytes=1",
-		"{view}", "overview", "{action}", "release?object=default/web-0",
+		"/v1/events?follow=false", "{view}", "overview", "{action}", "release?object=default/web-0",
 		"{namespace}", "default", "{pod}", "web-0", "{pubkey}", a.Keys[0], "{profile}", "heap",
 		"{project}", "p", "{cloud}", "c", "{reference}", "r1", "{provider}", "cp", "{cluster}",
 		"one", "{permission}", "view",
@@ -151,7 +150,7 @@ func TestHeadAnswersLikeGet(t *testing.T) {
 		// These routes have tests of their own.
 		if r.Method != http.MethodGet || slices.Contains([]string{"/", "/v1/snapshot", "/debug/pprof"}, r.Path) ||
 			strings.HasPrefix(r.Path, "/v1/session/") || routeRights["GET "+r.Path].roles == "people" ||
-			r.Path == "/static/{file}" || r.Path == "/v1/stake-changes/{id}" ||
+			r.Path == "/static/{file}" || r.Path == "/v1/stake-changes/{id}" || r.Path == "/v1/pq/room" ||
 			strings.HasSuffix(r.Path, "/deposit-data") || strings.HasPrefix(r.Path, "/v1/pq/caches/") {
 			continue
 		}
