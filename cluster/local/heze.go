@@ -10,6 +10,8 @@ import (
 
 	"github.com/ethereum/go-ethereum/ethclient"
 
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/cluster/await"
 	"github.com/keysteward/keysteward/cluster/local/devbeacon"
 	"github.com/keysteward/keysteward/cluster/local/devchain"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -60,6 +62,25 @@ func (l *launcher) startBeacon(ctx context.Context) error {
 	l.config.chain.BeaconAPI = "http://" + listener.Addr().String()
 	l.config.chain.PQContract = contract.Hex()
 	return nil
+}
+
+// awaitValidatorIndexes waits until the cluster has seen the validator of each key in use, because a
+// plan leaves out any other.
+func (l *launcher) awaitValidatorIndexes(ctx context.Context) error {
+	c, err := l.config.newClient(l.config.tokens.Viewer, l.config.apiURLs()...)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return await.Poll(ctx, func() (bool, error) {
+		for k, err := range c.Keys(ctx, "") {
+			isInUse := k.State == wire.KeyStateHeld || k.State == wire.KeyStateShared
+			if err != nil || (isInUse && k.ValidatorIndex == nil) {
+				return false, nil //nolint:nilerr // the next attempt may find a leader
+			}
+		}
+		return true, nil
+	})
 }
 
 // withdrawalAddress is the funding account's with --heze, so that the cluster sends the requests.

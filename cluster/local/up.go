@@ -55,6 +55,9 @@ func (l *launcher) up(ctx context.Context, count int) error {
 		steps = append(steps, step{"shared pool " + examplePool, l.createPool})
 		addValidatorSteps("shared-", examplePool, l.options.Shared)
 	}
+	if l.folder.saved.Heze {
+		steps = append(steps, step{"validator indexes", l.awaitValidatorIndexes})
+	}
 	if l.options.Validators > 0 && !l.folder.isNew && !l.options.Once {
 		steps = append(steps, step{"next attestations", l.awaitAttestations})
 	}
