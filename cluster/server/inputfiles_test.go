@@ -32,10 +32,11 @@ var (
 	pathArgument = regexp.MustCompile(`FILE|DIR|FOLDER|PATH`)
 	// notRead matches inputs that fileUsage finds, but that commands write or do not read at their
 	// start. hold never gets --memory, so it cannot stop processes. Package schedule tests S3
-	// credentials.
+	// credentials. Caches are not text.
 	notRead = regexp.MustCompile(`--(out|output|output-file|` +
 		`mnemonic-out|audit-file|network|layout|backup-s3-credentials-file)$|` +
-		`allocate --slashing-protection|signer-proxy --create-key-file|hold --(memory|c)|server --seal`)
+		`allocate --slashing-protection|signer-proxy --create-key-file|hold --(memory|c)|server --seal|` +
+		`backup --caches|restore caches --$`)
 )
 
 // input is a flag or argument with which a command reads a file.
@@ -48,8 +49,9 @@ type input struct {
 func (in input) String() string { return in.cmd.CommandPath() + " --" + in.flag }
 
 func inputsOf(cmd *cobra.Command) (all []input) {
-	if words := strings.Fields(cmd.Use); len(words) > 1 && pathArgument.MatchString(words[1]) {
-		all = append(all, input{cmd, "", cmd.CommandPath()})
+	words, argument := strings.Fields(cmd.Use), input{cmd, "", cmd.CommandPath()}
+	if len(words) > 1 && pathArgument.MatchString(words[1]) && !notRead.MatchString(argument.String()) {
+		all = append(all, argument)
 	}
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		_, completed := f.Annotations[cobra.BashCompFilenameExt]

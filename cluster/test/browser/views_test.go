@@ -119,7 +119,7 @@ func TestFindAndReleaseWithKeyboard(t *testing.T) {
 	b.check("dark-release")
 	b.press("-1\r")
 	b.sees("The keys were released", "It has no keys")
-	require.Equal(t, "partner", f.View().Key(pubkey(4)).GetHolder().GetNamespace(), "a waiting pod has the key")
+	require.Equal(t, fsmpb.KeyState_KEY_STATE_FREE, f.View().Key(pubkey(4)).GetState(), "it skips the quarantine")
 }
 
 func TestRowsStayWhileTheyAreRead(t *testing.T) {
