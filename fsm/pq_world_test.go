@@ -128,7 +128,7 @@ type pqWorld struct {
 func TestPQRequestsInAnyHistory(t *testing.T) {
 	t.Parallel()
 	left := map[string]int{}
-	for seed := range uint64(150) {
+	for seed := range uint64(300) {
 		for kind, n := range playPQ(t, seed).left {
 			left[kind] += n
 		}
@@ -222,7 +222,7 @@ func (w *pqWorld) issue() {
 		request = &fsmpb.PQRequest{Target: w.anyValidator()}
 	}
 	c := &fsmpb.IssuePQRequests{
-		Orders: []*fsmpb.PQOrder{{Pubkey: pubkey, Request: request}}, Replace: w.random.IntN(6) == 0,
+		Orders: []*fsmpb.PQOrder{{Pubkey: pubkey, Request: request}}, Replace: w.random.IntN(4) == 0,
 	}
 	if w.random.IntN(2) == 0 {
 		c.ChainId, c.Account, c.Contract = 1, testAccount(1).GetAddress(), pqContract
@@ -276,6 +276,7 @@ func (w *pqWorld) leave(pubkey []byte, request *fsmpb.PQRequest, way string) {
 	w.left[fmt.Sprint(way, target != "")]++
 	last := w.onItsWay(pubkey)
 	w.forbid(proto.Equal(last, request), "a request is repeated")
+	w.forbid(last != w.logged[string(pubkey)].GetRequest(), "a request can overtake a signed one")
 	for _, other := range []*fsmpb.PQRequest{last, w.files[string(pubkey)]} {
 		replaces := other != nil && !proto.Equal(other, request)
 		w.forbid(replaces && !proto.Equal(w.allowed[string(pubkey)], request), "a request replaces another")
@@ -320,10 +321,13 @@ func (w *pqWorld) sendFile() {
 	}
 }
 
-// sendOwn is an owner who registers a key that the cluster does not know.
+// sendOwn is an owner who registers a key of her own, while the funding account is about to
+// send another request for that validator.
 func (w *pqWorld) sendOwn() {
-	if len(w.signed) == 0 && w.random.IntN(3) == 0 {
-		w.log(w.anyValidator(), requestFor(&fsmpb.PQKey{Parameter: sumOf(orderKey(w.block))[:parameterLength]}, 0))
+	for s := range w.r.View().PlannedPQChanges() {
+		other := &fsmpb.PQKey{Parameter: sumOf(orderKey(w.block))[:parameterLength]}
+		w.log(s.GetOperation().GetPubkey(), requestFor(other, 0))
+		return
 	}
 }
 

@@ -410,7 +410,8 @@ func (w *world) rightsInForce() (rights []right) {
 		// If the status names both addresses, and the operator confirms without the flag, she has
 		// chosen the backup's address. From ReturnLevel on, revertFeeRecipient notes that.
 		named := cmp.Or(p.GetDisputed().GetDiscarded(), p.GetSettings())
-		if w.keptRecipients || w.level >= ReturnLevel || proto.Equal(named, p.GetSettings()) {
+		isChosen := w.keptRecipients || w.level >= ReturnLevel || proto.Equal(named, p.GetSettings())
+		if isChosen && p.GetName() == customerPool { // The operator rejects addresses only there.
 			rights = append(rights, recipientRight(p.GetSettings().GetFeeRecipient()))
 		}
 	}
