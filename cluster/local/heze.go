@@ -76,7 +76,7 @@ func (l *launcher) awaitValidatorIndexes(ctx context.Context) error {
 		for k, err := range c.Keys(ctx, "") {
 			isInUse := k.State == wire.KeyStateHeld || k.State == wire.KeyStateShared
 			if err != nil || (isInUse && k.ValidatorIndex == nil) {
-				return false, nil //nolint:nilerr // the next attempt may find a leader
+				return false, nil // After an error, the next attempt may find a leader.
 			}
 		}
 		return true, nil
