@@ -6262,7 +6262,7 @@ components:
         consolidate: {type: boolean}
         targetEth: {type: integer, minimum: 0, maximum: 8192, description: "The most that a target holds with its unswept rewards, from 32. The default is 8,192."}
         allowContracts: {type: boolean, description: Confirms that withdrawal addresses that are contracts can send consolidations.}
-        anew: {type: boolean, description: "Keeps no consolidation, even if the chain has it."}
+        startOver: {type: boolean, description: "Plans without the earlier consolidations, even those on the chain."}
     PQPlanResult:
       type: object
       additionalProperties: false

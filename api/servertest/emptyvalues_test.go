@@ -85,7 +85,7 @@ var mayBeEmpty = map[string]string{
 	"PQKeyFiles":       "history path registration",
 	"PQSeedRequest":    "logLeaves recipient",
 	"PQTrees":          "proof",
-	"PQPlanRequest":    "allowContracts anew consolidate targetEth",
+	"PQPlanRequest":    "allowContracts consolidate startOver targetEth",
 	"PauseTargets":     "all pods pools pubkeys",
 	"PQRegistration":   "replace send",
 	"PQPlanEntry":      "account effectiveBalance sweepThreshold target",

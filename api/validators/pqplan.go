@@ -48,9 +48,10 @@ func (s *Service) planPQ(c *httpserver.Call, body wire.PQPlanRequest) (httpserve
 		return httpserver.Answer{}, err
 	}
 	facts := pqplan.Survey(view, keys, read.queues)
-	separate := pqplan.New(facts.Validators, pqplan.Options{Anew: body.Anew})
-	consolidated := pqplan.New(facts.Validators,
-		pqplan.Options{Consolidate: true, TargetETH: uint32(body.TargetEth), Anew: body.Anew}) //nolint:gosec // checked
+	options := pqplan.Options{StartOver: body.StartOver}
+	separate := pqplan.New(facts.Validators, options)
+	options.Consolidate, options.TargetETH = true, uint32(body.TargetEth) //nolint:gosec // checked
+	consolidated := pqplan.New(facts.Validators, options)
 	plan := separate
 	if body.Consolidate {
 		plan = consolidated

@@ -169,7 +169,7 @@ func (s *Service) checkTrees(
 	}, nil
 }
 
-// checkTreeSamples skips an imported key, which may be registered already and cannot be built anew.
+// checkTreeSamples skips an imported key, which may be registered already and cannot be rebuilt.
 func checkTreeSamples(
 	ctx context.Context, row *fsmpb.PQKey, seed *leanxmss.AccountSeed, caches ...*leanxmss.Cache,
 ) error {

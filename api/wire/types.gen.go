@@ -4528,16 +4528,16 @@ type PQPlanEntry struct {
 type PQPlanRequest struct {
 	// AllowContracts Confirms that withdrawal addresses that are contracts can send consolidations.
 	AllowContracts bool `json:"allowContracts,omitempty,omitzero"`
-
-	// Anew Keeps no consolidation, even if the chain has it.
-	Anew        bool `json:"anew,omitempty,omitzero"`
-	Consolidate bool `json:"consolidate,omitempty,omitzero"`
+	Consolidate    bool `json:"consolidate,omitempty,omitzero"`
 
 	// Pool `(none)` selects the keys that have no pool yet.
 	Pool string `json:"pool,omitempty,omitzero"`
 
 	// Pubkeys 1 to 150,000 public keys.
 	Pubkeys []string `json:"pubkeys,omitempty,omitzero"`
+
+	// StartOver Plans without the earlier consolidations, even those on the chain.
+	StartOver bool `json:"startOver,omitempty,omitzero"`
 
 	// TargetEth The most that a target holds with its unswept rewards, from 32. The default is 8,192.
 	TargetEth int `json:"targetEth,omitempty,omitzero"`

@@ -54,7 +54,7 @@ func separately(validators []*Validator) []*group {
 }
 
 // dropContradicted replaces validators by copies without their request, if that is part of a
-// consolidation which the options rule out. Without Anew, only requests that are not sent yet are
+// consolidation which the options rule out. Without StartOver, only requests that are not sent yet are
 // dropped. A target's request goes with its last source, because its threshold was chosen for them.
 func dropContradicted(validators []*Validator, o Options, limitGwei uint64) {
 	sums := make(map[validator.PublicKey]uint64)
@@ -77,7 +77,7 @@ func dropContradicted(validators []*Validator, o Options, limitGwei uint64) {
 		}
 		target := *v.Request.Target
 		isRuledOut := !o.Consolidate || (limitGwei < maxTargetGwei && sums[target] > limitGwei)
-		if o.Anew || (isRuledOut && !v.Request.Sent) {
+		if o.StartOver || (isRuledOut && !v.Request.Sent) {
 			lost[target] = true
 			drop(i)
 		} else {
@@ -85,7 +85,7 @@ func dropContradicted(validators []*Validator, o Options, limitGwei uint64) {
 		}
 	}
 	for i, v := range validators {
-		if lost[v.Pubkey] && !kept[v.Pubkey] && v.registers() && !v.Alone && (o.Anew || !v.Request.Sent) {
+		if lost[v.Pubkey] && !kept[v.Pubkey] && v.registers() && !v.Alone && (o.StartOver || !v.Request.Sent) {
 			drop(i)
 		}
 	}

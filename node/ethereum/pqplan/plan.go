@@ -66,8 +66,8 @@ type Options struct {
 	Consolidate bool
 	// TargetETH is the most that a target holds, with its rewards. 0 means the chain's maximum.
 	TargetETH uint32
-	// Anew keeps no consolidation, even if the chain has it.
-	Anew bool
+	// StartOver plans without the earlier consolidations, even those on the chain.
+	StartOver bool
 }
 
 // Plan has an entry for each validator, and says what remains to do.

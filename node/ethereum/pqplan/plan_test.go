@@ -173,7 +173,7 @@ func TestPlans(t *testing.T) {
 				registered(v, 65)
 				v[1].Request = into(0)
 			}),
-			Options{Anew: true},
+			Options{StartOver: true},
 			[]string{"0:1@0", "1:1@0"},
 			2,
 		},

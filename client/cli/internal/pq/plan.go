@@ -37,7 +37,7 @@ stake at Izar to a target with the same withdrawal address and pool, and exit. O
 need keys, which take hours each to build. After Izar, a consolidation cannot be undone.
 
 Planning again keeps the keys that are built, and the requests that would work. A consolidation
-that is not sent yet follows the new flags. To undo one that is on the chain, give --anew.
+that is not sent yet follows the new flags. To undo one on the chain, give --start-over.
 
 ` + kit.ExitHelp,
 		Example: `  keysteward pq plan --pool main
@@ -60,9 +60,9 @@ that is not sent yet follows the new flags. To undo one that is on the chain, gi
 		"maximum ETH of a target with its unswept rewards, from 32 to 8192 (needs --consolidate)")
 	flags.BoolVar(&f.AllowContracts, "allow-contracts", false,
 		"confirm that withdrawal addresses that are contracts can send consolidations (needs --consolidate)")
-	flags.BoolVar(&f.Anew, "anew", false, "keep no consolidation, even if the chain has it")
+	flags.BoolVar(&f.StartOver, "start-over", false, "plan without earlier consolidations, even those on the chain")
 	_ = cmd.MarkFlagFilename("out")
-	for _, flag := range []string{"out", "consolidate", "target-eth", "allow-contracts", "anew"} {
+	for _, flag := range []string{"out", "consolidate", "target-eth", "allow-contracts", "start-over"} {
 		kit.WithoutVariable(cmd, flag)
 	}
 	kit.AddResult(cmd)
