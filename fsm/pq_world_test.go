@@ -321,13 +321,16 @@ func (w *pqWorld) sendFile() {
 	}
 }
 
-// sendOwn is an owner who registers a key of her own, while the funding account is about to
-// send another request for that validator.
+// sendOwn is an owner who registers a key of her own. She prefers a validator for which the
+// funding account is about to send another request.
 func (w *pqWorld) sendOwn() {
+	request := requestFor(&fsmpb.PQKey{Parameter: sumOf(orderKey(w.block))[:parameterLength]}, 0)
 	for s := range w.r.View().PlannedPQChanges() {
-		other := &fsmpb.PQKey{Parameter: sumOf(orderKey(w.block))[:parameterLength]}
-		w.log(s.GetOperation().GetPubkey(), requestFor(other, 0))
+		w.log(s.GetOperation().GetPubkey(), request)
 		return
+	}
+	if len(w.signed) == 0 && w.random.IntN(3) == 0 {
+		w.log(w.anyValidator(), request)
 	}
 }
 

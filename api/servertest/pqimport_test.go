@@ -104,6 +104,6 @@ func TestRestoreNamesTheAccountSeedsThatItDiscards(t *testing.T) {
 	_, request.Recipient, err = wire.NewRecipient(wire.KEMX25519)
 	require.NoError(t, err)
 	w := (&buildBench{harness: h, request: request}).askSeed("")
-	require.Equal(t, http.StatusConflict, w.Code, "a builder is told, and does not wait in silence")
 	require.Contains(t, w.Body.String(), "restore status")
+	requireProblem(t, w, http.StatusServiceUnavailable, problem.NotReady, "")
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"io"
 
-	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/leanxmss"
@@ -28,13 +27,6 @@ type PQConfig struct {
 // funding account, unless an admin has set it.
 func (s *Service) pqChainID(view *fsm.View) uint64 {
 	return cmp.Or(view.Network().GetChainId(), s.cfg.PQ.ChainID)
-}
-
-// restoreIsOpen takes the place of the state machine's refusal, which a command without a time
-// limit would repeat in silence, while the deadline nears.
-func restoreIsOpen() error {
-	return problem.New(problem.WrongState,
-		"the restore of a backup is not confirmed: follow keysteward restore status, and repeat the command")
 }
 
 // PQCaches has the caches of post-quantum keys, which each member keeps as files.

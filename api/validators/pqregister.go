@@ -93,7 +93,9 @@ func (s *Service) issuePQRequests(c *httpserver.Call, body wire.PQRegistration) 
 func (r *registration) checkMeans() error {
 	switch {
 	case r.call.Node().View().RestoreOpen():
-		return restoreIsOpen()
+		// A client would repeat the state machine's refusal in silence, while the deadline nears.
+		return problem.New(problem.WrongState,
+			"the restore of a backup is not confirmed: follow keysteward restore status, and repeat the command")
 	case r.cfg.Beacon == nil || r.cfg.PQ.Chain == nil:
 		return problem.New(problem.WrongState,
 			"the servers have no beacon node to check the validators: start them with --beacon-api")

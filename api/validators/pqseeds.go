@@ -34,7 +34,10 @@ func (s *Service) discloseAccountSeeds(c *httpserver.Call, body wire.PQSeedReque
 	}
 	// A dry run goes on, so that a builder can upload the caches that the restored cluster lacks.
 	if !dryRun && c.Node().View().RestoreOpen() {
-		return httpserver.Answer{}, restoreIsOpen()
+		// A builder runs for days without an operator, so it prints this and goes on waiting.
+		p := problem.New(problem.NotReady, "the restore of a backup is not confirmed: follow keysteward restore status")
+		p.Retry = 5 * time.Second
+		return httpserver.Answer{}, p
 	}
 	choices, err := s.chooseGenerations(c, body)
 	if err != nil {

@@ -65,15 +65,18 @@ func (l *launcher) startBeacon(ctx context.Context) error {
 }
 
 // awaitValidatorIndexes waits until the cluster has seen the validator of each key in use, because a
-// plan leaves out any other.
+// plan leaves out any other. A key that stays unseen does not fail the start.
 func (l *launcher) awaitValidatorIndexes(ctx context.Context) error {
+	const patience = 2 * time.Minute
 	c, err := l.config.newClient(l.config.tokens.Viewer, l.config.apiURLs()...)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	return await.Poll(ctx, func() (bool, error) {
-		for k, err := range c.Keys(ctx, "") {
+	limited, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	err = await.Poll(limited, func() (bool, error) {
+		for k, err := range c.Keys(limited, "") {
 			isInUse := k.State == wire.KeyStateHeld || k.State == wire.KeyStateShared
 			if err != nil || (isInUse && k.ValidatorIndex == nil) {
 				return false, nil // After an error, the next attempt may find a leader.
@@ -81,6 +84,10 @@ func (l *launcher) awaitValidatorIndexes(ctx context.Context) error {
 		}
 		return true, nil
 	})
+	if err != nil && ctx.Err() == nil {
+		l.console.printf("  Some keys may still lack their validator index: see keysteward keys list\n")
+	}
+	return context.Cause(ctx)
 }
 
 // withdrawalAddress is the funding account's with --heze, so that the cluster sends the requests.

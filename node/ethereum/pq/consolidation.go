@@ -73,11 +73,16 @@ func (j *Judge) problemOfConsolidation(source *fsmpb.Key, pubkey []byte, isOnCha
 		return TargetRetired, fmt.Sprintf("target %#x", pubkey)
 	case len(request.GetPublicKey()) > 0:
 		return j.problemOfThreshold(pubkey, t.facts, request)
-	case t.own == nil && request == nil && j.view.PQChain().GetStateSlot() == 0:
-		// The requests of a validator outside the cluster are unknown until a state has been read.
+	case j.isUnread(t):
 		return nil, ""
 	}
 	return TargetUnregistered, fmt.Sprintf("target %#x", pubkey)
+}
+
+// isUnread reports whether a target's request is unknown. That of a validator outside the cluster
+// may be, until a state has been read.
+func (j *Judge) isUnread(t knownTarget) bool {
+	return t.own == nil && t.sent == nil && j.view.PQChain().GetStateSlot() == 0
 }
 
 // isInOtherPool tells owners apart who share a withdrawal address, as the operators of a staking

@@ -49,7 +49,7 @@ func (p Phase) Forbids(replaces bool) string {
 		return "registration has closed: no new request can be finalized before the Izar fork"
 	case replaces && p != PhaseOpen:
 		return "registration is about to close, and replacing a request now could leave the validator with " +
-			"none: plan again, which keeps the request that is on the chain"
+			"none: the request on the chain stays, and takes the stake through Izar"
 	}
 	return ""
 }

@@ -140,11 +140,13 @@ func HasWorkingRequest(view *fsm.View, pubkey []byte) bool {
 	if len(request.GetTarget()) == 0 {
 		return request != nil
 	}
-	j, k := NewJudge(view), view.Key(pubkey)
-	target := j.targetOf(request.GetTarget()).facts
-	problem, _ := j.problemOfConsolidation(k, request.GetTarget(), true)
-	changesOwner := target != nil && !bytes.Equal(target.GetOwner(), view.OwnerOf(k))
-	return problem != TargetEnded && problem != TargetUnregistered && !changesOwner
+	j := NewJudge(view)
+	t := j.targetOf(request.GetTarget())
+	if t.facts == nil {
+		return true
+	}
+	mayHaveKey := len(t.sent.GetPublicKey()) > 0 || j.isUnread(t)
+	return mayHaveKey && !t.facts.GetEnded() && bytes.Equal(t.facts.GetOwner(), view.OwnerOf(view.Key(pubkey)))
 }
 
 // DecidingRequest returns the request by which a validator's problems are judged, or nil. What the

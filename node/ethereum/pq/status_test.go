@@ -230,6 +230,10 @@ func TestOnlyAWorkingRequestIsProtectedFromALateReplacement(t *testing.T) {
 	require.True(t, pq.HasWorkingRequest(w.View(), source))
 	w.Must(fsmpb.NewCommand(&fsmpb.RetireKeys{Pubkeys: [][]byte{target}, Reason: fsm.RetiredOperator, Force: true}))
 	require.True(t, pq.HasWorkingRequest(w.View(), source), "the chain honors it")
+	w.Consolidate(target, w.AddValidator("", alice))
+	require.False(t, pq.HasWorkingRequest(w.View(), source), "the retired target has no key any more")
+	w.Finalize(target, statetest.KeyRequest(target, 64))
+	require.True(t, pq.HasWorkingRequest(w.View(), source))
 	w.SetStatus(target, "active_slashed")
 	require.False(t, pq.HasWorkingRequest(w.View(), source))
 

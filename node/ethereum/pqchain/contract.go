@@ -247,7 +247,7 @@ func (r *reader) checkLogsSuffice() error {
 		return nil
 	}
 	return fmt.Errorf("execution client %s has dropped blocks since December 2026, and no beacon state was read: "+
-		"repair one of the two", r.execution.client.URL)
+		"repair the beacon node, or repair the client and restart the leader", r.execution.client.URL)
 }
 
 // checkContractIsKnown fails if Heze has begun, so that there is a contract, but its logs are

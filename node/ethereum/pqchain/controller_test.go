@@ -242,3 +242,24 @@ func TestLogsOfAPrunedClientDoNotStandInForTheState(t *testing.T) {
 	_, err = s.controller.UsersOf(t.Context(), []leanxmss.Parameter{{1}})
 	require.Error(t, err)
 }
+
+func TestOtherOwnerInTheClusterCannotClaimAKey(t *testing.T) {
+	t.Parallel()
+	s := newScene(t, chaintest.Osaka, withFlag)
+	own, other := s.ours(alice), s.ours(bob)
+	key := leanxmss.PublicKey(s.register(alice, own, 1).GetPublicKey())
+	s.round()
+	s.Must(fsmpb.NewCommand(&fsmpb.ImportPQKey{Key: &fsmpb.PQKey{
+		Parameter: key[:20], Pubkey: own, Scheme: fsm.PQScheme, ChainId: 1, LogLeaves: 1, Sealed: []byte{1},
+	}}))
+	claimed := key
+	claimed[len(claimed)-1]++
+	s.Must(fsmpb.NewCommand(&fsmpb.ObservePQRequests{Validators: []*fsmpb.PQValidator{
+		{Pubkey: other, Sent: &fsmpb.SentPQRequest{Request: &fsmpb.PQRequest{PublicKey: claimed[:]}}},
+	}}))
+	logs := s.reader.execution.counted
+	logs.keys = append(logs.keys, sentKey{key: claimed, pubkey: [48]byte(other)})
+	users, err := s.reader.usersOf(t.Context(), map[leanxmss.Parameter]bool{key.Parameter(): true})
+	require.NoError(t, err)
+	require.Equal(t, [][]byte{own}, users[key.Parameter()])
+}

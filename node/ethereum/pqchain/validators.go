@@ -164,7 +164,10 @@ func (r *reader) usersOf(
 	own := make(map[leanxmss.Parameter][]leanxmss.PublicKey)
 	view := r.session.View()
 	for row := range view.PQValidators() {
-		if sent := fsm.PQRequestOnChain(row).GetPublicKey(); len(sent) > 0 && view.Key(row.GetPubkey()) != nil {
+		sent := fsm.PQRequestOnChain(row).GetPublicKey()
+		stored := view.PQKey(sent)
+		isOfOther := stored != nil && !bytes.Equal(stored.GetPubkey(), row.GetPubkey())
+		if len(sent) > 0 && view.Key(row.GetPubkey()) != nil && !isOfOther {
 			key := leanxmss.PublicKey(sent)
 			own[key.Parameter()] = append(own[key.Parameter()], key)
 		}

@@ -153,7 +153,8 @@ func keptGroup(target *Validator, sources []*Validator, limitGwei uint64) (g *gr
 			g.capacityGwei = min(limitGwei, requestedGwei)
 		}
 	}
-	if target.Alone || !target.Active {
+	// A faulty request may be too late to replace, and new sources would then fail with it.
+	if target.Alone || !target.Active || (target.registers() && target.Request.Faulty) {
 		g.capacityGwei = 0
 	}
 	return g, excess

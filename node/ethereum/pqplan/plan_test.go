@@ -177,6 +177,15 @@ func TestPlans(t *testing.T) {
 			[]string{"0:1@0", "1:1@0"},
 			2,
 		},
+		"a key whose request is faulty gets no new sources": {
+			with(plain(3), func(v []Validator) {
+				registered(v, 200)
+				v[0].Request.Faulty = true
+			}),
+			consolidating,
+			[]string{"0:1@200", "1:2@65"},
+			1,
+		},
 		"a consolidation into another pool is replaced": {
 			with(plain(2), func(v []Validator) { v[1].Pool, v[1].Request = 1, into(0) }),
 			consolidating,
