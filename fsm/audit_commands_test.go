@@ -259,6 +259,7 @@ func TestAuditRecordsContainNoSecret(t *testing.T) {
 	r := &replica{StateMachine: New(), t: t, term: 1}
 	r.ok(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c"})
 	marked := 0
+	r.ok(&fsmpb.RaiseFeatureLevel{Level: FeatureLevel})
 	fields := commandBodies()
 	for i := range fields.Len() {
 		body := (&fsmpb.Command{}).ProtoReflect().NewField(fields.Get(i)).Message()

@@ -237,6 +237,7 @@ func (w cloudTxn) observeRemoval(row *fsmpb.Certificate, o *fsmpb.CertificateObs
 			w.record(auditaction.CloudRemove, certificatePath(row), fmt.Sprintf("generation %d", row.GetGeneration()))
 		}
 		row.Removed = true
+		row.NamespaceOutcome = o.GetNamespaceOutcome()
 		if w.follows(removalsKeepRemarks) {
 			row.Remarks = remarksOf(o)
 		}

@@ -221,6 +221,7 @@ func (w cloudTxn) removeRow(old *fsmpb.Certificate) {
 	}
 	if old.GetRemoved() {
 		row.Remarks = old.GetRemarks()
+		row.NamespaceOutcome = old.GetNamespaceOutcome()
 	}
 	mustInsert(w.txn, tableCertificates, row)
 }

@@ -35,7 +35,7 @@ var partialCopies = map[string]string{
 	"recordProof: Proof":   "Check ActiveEpoch RanElsewhere",
 	"removeRow: Certificate": "RequestName RequestUid Pem Serial NotBeforeWallMs NotAfterWallMs " +
 		"RenewWallMs Wanted Applied Code Detail UserOnly AccountRevision RejectedSerial " +
-		"RejectedWallMs Remarks DeleteNamespace",
+		"RejectedWallMs Remarks DeleteNamespace NamespaceOutcome",
 	"withSubject: Audit": "Hash PodPools",
 }
 

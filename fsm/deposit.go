@@ -30,6 +30,8 @@ import (
 //     most one of them.
 //   - An account that is stopped, or whose next nonce is unknown after a restore, gets no new
 //     deposit ([depositTxn.signingAccount]).
+//
+// deposit_adopted.go keeps the cluster from paying for a key in place of one that it already has.
 
 // PubkeyLength is the length in bytes of a compressed BLS12-381 public key.
 const PubkeyLength = 48
@@ -188,7 +190,8 @@ func (w depositTxn) signDeposits(c *fsmpb.SignDeposits) Result {
 			return Result{Refusal: refuseNonceOutdated(s.GetAttempt().GetNonce(), want)}
 		}
 		d := w.deposit(s.GetPubkey())
-		if d == nil || !w.maySign(d) || seen[string(s.GetPubkey())] {
+		held := w.view().AdoptionHold(PoolID(w.key(s.GetPubkey()))) != NoAdoptionHold
+		if d == nil || !w.maySign(d) || held || seen[string(s.GetPubkey())] {
 			return Result{Refusal: refuseDepositNotPlanned(s.GetPubkey())}
 		}
 		malformed := checkSigned(s)

@@ -78,6 +78,7 @@ func (w *entryTxn) putKey(k *fsmpb.Key) {
 		w.meta.KeyCounts[old.GetState()]--
 	}
 	k.Paused = w.signing().hasOwnPause(k)
+	k.NewlyAdopted = k.GetNewlyAdopted() && isUnusedStake(k)
 	w.seal().countCiphertext(old.GetSealed(), k.GetSealed())
 	// Grow KeyCounts on demand, instead of sizing it for all key states that this version knows.
 	// The slice is part of the hash that members compare, so its length must be the same in every
@@ -157,6 +158,7 @@ func copyKey(k *fsmpb.Key) *fsmpb.Key {
 		Paused:               k.GetPaused(),
 		FormerHolder:         k.GetFormerHolder(),
 		LowersLosses:         k.GetLowersLosses(),
+		NewlyAdopted:         k.GetNewlyAdopted(),
 	}
 }
 

@@ -205,6 +205,7 @@ func (w keyTxn) adopt(f *fsmpb.FoundKey) bool {
 	k.Fence = w.nextFence()
 	k.State = fsmpb.KeyState_KEY_STATE_RESTING
 	k.Adopted = f.GetStake()
+	k.NewlyAdopted = w.follows(adoptedKeysHoldDeposits)
 	k.Restored = false
 	if !signed && hasPools(w.txn) {
 		// Leave the key without a pool until an admin chooses one, because the chain does not show

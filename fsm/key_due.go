@@ -104,7 +104,8 @@ func awaitsOperator(k *fsmpb.Key) bool {
 }
 
 // isAwaitedImport is [awaitsOperator] for the keys that were imported or have returned. Adopted
-// keys are left out, because they often belong to another team that shares the mnemonic.
+// keys are left out, because they often belong to another team that shares the mnemonic
+// (deposit_adopted.go).
 func isAwaitedImport(k *fsmpb.Key) bool {
 	return (k.GetImported() || k.GetReturned()) && awaitsOperator(k)
 }

@@ -22,7 +22,7 @@ func (v *View) keysToSubtract(c keyRequest) (lost, unbought uint32) {
 	}
 	// Such a pod lacks keys only because another pod has taken them, and nothing can replace them.
 	ordersNothing := l.GetCount() > 0 && wanted <= l.GetLeft() && v.cannotPay(c)
-	if c.GetAcceptsFewer() || ordersNothing {
+	if c.GetAcceptsFewer() || ordersNothing || v.needsHeldDeposit(c, wanted) {
 		unbought = v.keysToGoWithout(c, wanted)
 	}
 	return c.GetKeys() - wanted, unbought

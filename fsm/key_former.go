@@ -267,7 +267,8 @@ func (w keyTxn) beginReturnWindow(a *fsmpb.Allocation) {
 		Pod: nameOnly(a.GetPod()), Pool: pool, UntilMs: w.meta.GetClusterTimeMs() + returnWindowMS,
 	}
 	awaitsImport := awaitedKeys(w.txn, w.meta, pool) > 0 || w.firstKey(indexDue, pool) != nil
-	if awaitsImport || !w.view().MayPayFor(pool) || w.deposits().depositStatus().GetCode() != "" {
+	mayPay := w.view().MayPayFor(pool) && w.view().AdoptionHold(pool) == NoAdoptionHold
+	if awaitsImport || !mayPay || w.deposits().depositStatus().GetCode() != "" {
 		window.LastStalled = w.meta.GetNextRequest()
 	}
 	// A request stays stalled through a rollout, although released keys replace its deposits.

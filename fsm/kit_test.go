@@ -47,7 +47,7 @@ func newReplicaOf(t rapid.TB, clusterID string, level uint32) *replica {
 	r.ok(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: clusterID})
 	r.ok(&fsmpb.RaiseFeatureLevel{Level: level})
 	r.ok(&fsmpb.InstallKeyring{Sealed: []byte("keyring")})
-	r.ok(&fsmpb.InstallSeed{Sealed: ciphertextUnder(1, "sealed"), Fingerprint: "f"})
+	r.ok(&fsmpb.InstallSeed{Sealed: ciphertextUnder(1, "sealed"), Fingerprint: "f", Generated: level >= ReturnLevel})
 	r.ok(&fsmpb.OpenAccount{Account: testAccount(1)})
 	return r
 }

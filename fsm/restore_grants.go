@@ -181,7 +181,9 @@ func (n *planIntersection) keepRunningSettings(other *fsmpb.CloudSettings) {
 	ascending := []string{"privileged", "", "baseline", "restricted"}
 	savedLevel := s.GetLabels()[enforce]
 	savedIsStricter := slices.Index(ascending, savedLevel) > slices.Index(ascending, labels[enforce])
-	if savedLevel != "" && savedIsStricter {
+	// With this label, the namespace keeps the level that it has, which can be the strictest.
+	keepsLevel := labels["keysteward.io/default-pod-security"] != ""
+	if savedLevel != "" && savedIsStricter && !keepsLevel {
 		labels[enforce] = savedLevel
 	}
 	keep := func(kind string, saved *map[string]string, running map[string]string) {

@@ -258,4 +258,9 @@ const (
 	// Losses count in every pool, free keys stand in for them, and they pass from pod to pod
 	// (key_lost.go).
 	lossesOnlyForbidPurchases rule = ReturnLevel
+	// No deposit is signed while an adopted key may take its place (deposit_adopted.go).
+	adoptedKeysHoldDeposits rule = ReturnLevel
+	// No key of a seed is offered before its earlier deposit data is registered, unless the seed was
+	// generated for this cluster.
+	givenSeedsMayHaveOffers rule = ReturnLevel
 )

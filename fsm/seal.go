@@ -431,6 +431,9 @@ func (w sealTxn) installSeed(c *fsmpb.InstallSeed) Result {
 	w.putSecret(&fsmpb.Secret{
 		Name: SecretSeed, Sealed: c.GetSealed(), Fingerprint: c.GetFingerprint(),
 	})
+	if w.follows(givenSeedsMayHaveOffers) && !c.GetGenerated() {
+		w.pools().mutableOffers().Unknown = true
+	}
 	w.record(auditaction.SeedInstall, SecretSeed, c.GetFingerprint())
 	return Result{}
 }

@@ -54,6 +54,7 @@ type keyTxn struct{ *entryTxn }
 //   - To requests: requirePool, checkPoolOfRequest and shrink.
 //   - To the supply of keys: addToPoolCount, planShared, updateSharedKeys, adoptOffered, enterPool
 //     and poolsThatCount.
+//   - To the seed's installation: mutableOffers.
 //   - To restores, which repeat later changes: storePool, markDeleted, termsID, addOffered,
 //     lastMove, move and takeKeysFromPod.
 type poolTxn struct{ *entryTxn }

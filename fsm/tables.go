@@ -55,6 +55,7 @@ var tableKeys = declare(tableSpec[*fsmpb.Key]{
 		{indexFormer, isFormerKey, formerKeyID},
 		{indexUnused, isUnusedKey, poolOrdinalKey},
 		{indexAwaitedImports, isAwaitedImport, poolFenceOrdinalKey},
+		{indexHoldsDeposits, holdsDeposits, holdsDepositsKey},
 		{indexSharedOrUnplaced, isSharedOrUnplaced, poolOrdinalKey},
 		{indexOffered, awaitsDeposit, func(k *fsmpb.Key) []byte { return inPoolOrder(PoolID(k), k.GetIndex()) }},
 		{indexGenerated, isGenerated, ordinalKey},
@@ -77,7 +78,7 @@ var tableKeys = declare(tableSpec[*fsmpb.Key]{
 			"returned proven_second validator_status validator_index effective_balance_gwei",
 		merged: "state retired_reason retired_detail paused origin adopted sealed",
 		madeSafe: "restored holder former_holder lowers_losses fence proof proof_fence proven_wall_ms " +
-			"free_at_ms deposit_check",
+			"free_at_ms deposit_check newly_adopted",
 		dropped: "reserved_by",
 	}},
 })

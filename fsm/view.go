@@ -72,8 +72,11 @@ func (v *View) Shortfall() (n int) {
 
 // NeedsDeposit reports whether a request waits for a deposit that is not signed yet.
 func (v *View) NeedsDeposit(r *fsmpb.Request) bool {
-	isUnsigned := func(pubkey []byte) bool { return isPlanned(v.Deposit(pubkey)) }
-	return (isUnfilled(r) && v.shortfallOf(r.GetPool()) > 0) || slices.ContainsFunc(r.GetReserved(), isUnsigned)
+	return (isUnfilled(r) && v.shortfallOf(r.GetPool()) > 0) || v.reservesUnsigned(r)
+}
+
+func (v *View) reservesUnsigned(r *fsmpb.Request) bool {
+	return slices.ContainsFunc(r.GetReserved(), func(pubkey []byte) bool { return isPlanned(v.Deposit(pubkey)) })
 }
 
 func (v *View) shortfallOf(pool uint32) int {

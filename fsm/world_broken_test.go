@@ -26,6 +26,7 @@ var brokenRules = map[string]brokenRule{
 	"the watermark":            {"restore_watermark.go", "!r.GetQuietEpoch()", "false"},
 	"rehearsals sign nothing":  {"restore_money.go", "return refuseDuringRestore(m)", "return nil"},
 	"adopted keys are due":     {"restore_confirm.go", "r.ConfirmedFence = w.meta.GetFence()", ""},
+	"adopted keys hold":        {"deposit.go", " || held || ", " || (held && false) || "},
 	"unexplained nonces stop":  {"restore_confirm.go", "w.stopForUnexplainedNonces()", ""},
 	"discarded keys are named": {"restore_rewind.go", "w.noteDiscardedImports(backup, old)", ""},
 	"imports need a deposit":   {"key_import.go", "c.GetReadsChain()", "false"},

@@ -241,6 +241,10 @@ func (w *world) signDeposits() {
 		k := before.Key(key)
 		w.reach("deposit")
 		w.forbid(w.stopped, stopForgotten, "a deposit")
+		undecided := func(k *fsmpb.Key) bool {
+			return k.GetAdopted() != nil && !k.GetReturned() && IsQuarantinedSinceImport(k) && k.GetProof() == nil
+		}
+		w.forbid(w.level >= ReturnLevel && len(w.keys(undecided)) > 0, paidBesideAdopted, "pool %s", before.PoolOf(k))
 		w.forbid(isUnpaid(before.Deposit(key)) && !w.needsKey(before, before.PoolOf(k), w.isIdle),
 			needlessDeposit, "pool %s", before.PoolOf(k))
 		if isUnpaid(before.Deposit(key)) {

@@ -266,6 +266,7 @@ const (
 	orderForgotten     harm = "a pause or a ban on keystores is forgotten"
 	paidTwice          harm = "a key is paid twice"
 	needlessDeposit    harm = "a deposit is paid while a paid key is idle"
+	paidBesideAdopted  harm = "a deposit is paid before the operator has decided about an adopted key"
 	wrongOwner         harm = "a deposit goes to an address that the operator has corrected"
 	canceledPaid       harm = "a canceled deposit is paid again, " +
 		"to an address that the operator has corrected"

@@ -696,6 +696,58 @@ func (CertificateState) EnumDescriptor() ([]byte, []int) {
 	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{10}
 }
 
+// NamespaceOutcome says what a removal did to a cloud's namespace. It is unspecified if a remark
+// says why the namespace was kept, and below ReturnLevel.
+type NamespaceOutcome int32
+
+const (
+	NamespaceOutcome_NAMESPACE_OUTCOME_UNSPECIFIED NamespaceOutcome = 0
+	NamespaceOutcome_NAMESPACE_OUTCOME_DELETED     NamespaceOutcome = 1
+	// The namespace stays, because Keysteward did not create it for the cloud's project.
+	NamespaceOutcome_NAMESPACE_OUTCOME_NOT_OWNED NamespaceOutcome = 2
+)
+
+// Enum value maps for NamespaceOutcome.
+var (
+	NamespaceOutcome_name = map[int32]string{
+		0: "NAMESPACE_OUTCOME_UNSPECIFIED",
+		1: "NAMESPACE_OUTCOME_DELETED",
+		2: "NAMESPACE_OUTCOME_NOT_OWNED",
+	}
+	NamespaceOutcome_value = map[string]int32{
+		"NAMESPACE_OUTCOME_UNSPECIFIED": 0,
+		"NAMESPACE_OUTCOME_DELETED":     1,
+		"NAMESPACE_OUTCOME_NOT_OWNED":   2,
+	}
+)
+
+func (x NamespaceOutcome) Enum() *NamespaceOutcome {
+	p := new(NamespaceOutcome)
+	*p = x
+	return p
+}
+
+func (x NamespaceOutcome) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (NamespaceOutcome) Descriptor() protoreflect.EnumDescriptor {
+	return file_fsm_fsmpb_fsm_proto_enumTypes[11].Descriptor()
+}
+
+func (NamespaceOutcome) Type() protoreflect.EnumType {
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[11]
+}
+
+func (x NamespaceOutcome) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use NamespaceOutcome.Descriptor instead.
+func (NamespaceOutcome) EnumDescriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{11}
+}
+
 type UpdateKeyring_Change int32
 
 const (
@@ -743,11 +795,11 @@ func (x UpdateKeyring_Change) String() string {
 }
 
 func (UpdateKeyring_Change) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[11].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[12].Descriptor()
 }
 
 func (UpdateKeyring_Change) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[11]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[12]
 }
 
 func (x UpdateKeyring_Change) Number() protoreflect.EnumNumber {
@@ -799,11 +851,11 @@ func (x PodObservation_Kind) String() string {
 }
 
 func (PodObservation_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[12].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[13].Descriptor()
 }
 
 func (PodObservation_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[12]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[13]
 }
 
 func (x PodObservation_Kind) Number() protoreflect.EnumNumber {
@@ -862,11 +914,11 @@ func (x Observation_Kind) String() string {
 }
 
 func (Observation_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[13].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[14].Descriptor()
 }
 
 func (Observation_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[13]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[14]
 }
 
 func (x Observation_Kind) Number() protoreflect.EnumNumber {
@@ -917,11 +969,11 @@ func (x PauseTarget_Scope) String() string {
 }
 
 func (PauseTarget_Scope) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[14].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[15].Descriptor()
 }
 
 func (PauseTarget_Scope) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[14]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[15]
 }
 
 func (x PauseTarget_Scope) Number() protoreflect.EnumNumber {
@@ -971,11 +1023,11 @@ func (x Pause_Cause) String() string {
 }
 
 func (Pause_Cause) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[15].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[16].Descriptor()
 }
 
 func (Pause_Cause) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[15]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[16]
 }
 
 func (x Pause_Cause) Number() protoreflect.EnumNumber {
@@ -1038,11 +1090,11 @@ func (x Pause_Block) String() string {
 }
 
 func (Pause_Block) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[16].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[17].Descriptor()
 }
 
 func (Pause_Block) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[16]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[17]
 }
 
 func (x Pause_Block) Number() protoreflect.EnumNumber {
@@ -1093,11 +1145,11 @@ func (x PoolPod_State) String() string {
 }
 
 func (PoolPod_State) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[17].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[18].Descriptor()
 }
 
 func (PoolPod_State) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[17]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[18]
 }
 
 func (x PoolPod_State) Number() protoreflect.EnumNumber {
@@ -1145,11 +1197,11 @@ func (x PoolPod_Work) String() string {
 }
 
 func (PoolPod_Work) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[18].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[19].Descriptor()
 }
 
 func (PoolPod_Work) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[18]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[19]
 }
 
 func (x PoolPod_Work) Number() protoreflect.EnumNumber {
@@ -1212,11 +1264,11 @@ func (x Proof_Kind) String() string {
 }
 
 func (Proof_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[19].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[20].Descriptor()
 }
 
 func (Proof_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[19]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[20]
 }
 
 func (x Proof_Kind) Number() protoreflect.EnumNumber {
@@ -1264,11 +1316,11 @@ func (x Proof_Check) String() string {
 }
 
 func (Proof_Check) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[20].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[21].Descriptor()
 }
 
 func (Proof_Check) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[20]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[21]
 }
 
 func (x Proof_Check) Number() protoreflect.EnumNumber {
@@ -1325,11 +1377,11 @@ func (x StakeChange_State) String() string {
 }
 
 func (StakeChange_State) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[21].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[22].Descriptor()
 }
 
 func (StakeChange_State) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[21]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[22]
 }
 
 func (x StakeChange_State) Number() protoreflect.EnumNumber {
@@ -1387,11 +1439,11 @@ func (x StakeOperation_Kind) String() string {
 }
 
 func (StakeOperation_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[22].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[23].Descriptor()
 }
 
 func (StakeOperation_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[22]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[23]
 }
 
 func (x StakeOperation_Kind) Number() protoreflect.EnumNumber {
@@ -1445,11 +1497,11 @@ func (x ActOnCloud_Action) String() string {
 }
 
 func (ActOnCloud_Action) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[23].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[24].Descriptor()
 }
 
 func (ActOnCloud_Action) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[23]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[24]
 }
 
 func (x ActOnCloud_Action) Number() protoreflect.EnumNumber {
@@ -1528,11 +1580,11 @@ func (x CertificateObservation_Kind) String() string {
 }
 
 func (CertificateObservation_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[24].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[25].Descriptor()
 }
 
 func (CertificateObservation_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[24]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[25]
 }
 
 func (x CertificateObservation_Kind) Number() protoreflect.EnumNumber {
@@ -5329,9 +5381,11 @@ func (x *Resealed) GetPqParameter() []byte {
 // InstallSeed stores the encrypted seed. Repeating it with the same fingerprint changes
 // nothing.
 type InstallSeed struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Sealed        []byte                 `protobuf:"bytes,1,opt,name=sealed,proto3" json:"sealed,omitempty"`
-	Fingerprint   string                 `protobuf:"bytes,2,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Sealed      []byte                 `protobuf:"bytes,1,opt,name=sealed,proto3" json:"sealed,omitempty"`
+	Fingerprint string                 `protobuf:"bytes,2,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
+	// The mnemonic was generated for this cluster, so no other has offered its keys.
+	Generated     bool `protobuf:"varint,3,opt,name=generated,proto3" json:"generated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5378,6 +5432,13 @@ func (x *InstallSeed) GetFingerprint() string {
 		return x.Fingerprint
 	}
 	return ""
+}
+
+func (x *InstallSeed) GetGenerated() bool {
+	if x != nil {
+		return x.Generated
+	}
+	return false
 }
 
 // Allocate gives the pod at least this many keys, or requests them.
@@ -9531,7 +9592,7 @@ type Offers struct {
 	// The number of such indexes that are used.
 	Used uint64 `protobuf:"varint,1,opt,name=used,proto3" json:"used,omitempty"`
 	// Deposit data may exist that the state does not know, because a backup was restored or the seed
-	// was used before. Nothing is offered until a RegisterOffers with complete set.
+	// may have been used before. Nothing is offered until a RegisterOffers with complete set.
 	Unknown bool `protobuf:"varint,2,opt,name=unknown,proto3" json:"unknown,omitempty"`
 	// An operator has confirmed since the last restore that all deposit data is registered.
 	Confirmed bool `protobuf:"varint,3,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
@@ -12348,7 +12409,7 @@ type Key struct {
 	// The key was created outside the cluster, so it has no derivation index and no deposit of the
 	// cluster.
 	//
-	// This flag and the next three are declared right after the state, so that the Go struct fits
+	// This flag and the next five are declared right after the state, so that the Go struct fits
 	// into 256 bytes.
 	Imported bool `protobuf:"varint,30,opt,name=imported,proto3" json:"imported,omitempty"`
 	// The key came from a backup, and the lost history may have assigned it. It is in quarantine
@@ -12362,6 +12423,9 @@ type Key struct {
 	Paused bool `protobuf:"varint,49,opt,name=paused,proto3" json:"paused,omitempty"`
 	// A pod has lost the key, which is back in that pool but cannot be used yet (key_lost.go).
 	LowersLosses bool `protobuf:"varint,51,opt,name=lowers_losses,json=lowersLosses,proto3" json:"lowers_losses,omitempty"`
+	// The key was adopted at ReturnLevel or later, and has been neither used nor retired since
+	// (deposit_adopted.go).
+	NewlyAdopted bool `protobuf:"varint,52,opt,name=newly_adopted,json=newlyAdopted,proto3" json:"newly_adopted,omitempty"`
 	// Keys are numbered in the order of their creation.
 	Ordinal uint32 `protobuf:"varint,3,opt,name=ordinal,proto3" json:"ordinal,omitempty"`
 	// The ID of the key's Pool is in the upper 16 bits, and the ID of its DepositTerms in the lower
@@ -12496,6 +12560,13 @@ func (x *Key) GetPaused() bool {
 func (x *Key) GetLowersLosses() bool {
 	if x != nil {
 		return x.LowersLosses
+	}
+	return false
+}
+
+func (x *Key) GetNewlyAdopted() bool {
+	if x != nil {
+		return x.NewlyAdopted
 	}
 	return false
 }
@@ -17661,9 +17732,10 @@ type Certificate struct {
 	// a removal left there.
 	Remarks []string `protobuf:"bytes,44,rep,name=remarks,proto3" json:"remarks,omitempty"`
 	// This removal may delete the namespace even if that has volume claims.
-	DeleteNamespace bool `protobuf:"varint,48,opt,name=delete_namespace,json=deleteNamespace,proto3" json:"delete_namespace,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	DeleteNamespace  bool             `protobuf:"varint,48,opt,name=delete_namespace,json=deleteNamespace,proto3" json:"delete_namespace,omitempty"`
+	NamespaceOutcome NamespaceOutcome `protobuf:"varint,49,opt,name=namespace_outcome,json=namespaceOutcome,proto3,enum=keysteward.fsm.v1.NamespaceOutcome" json:"namespace_outcome,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Certificate) Reset() {
@@ -17890,6 +17962,13 @@ func (x *Certificate) GetDeleteNamespace() bool {
 		return x.DeleteNamespace
 	}
 	return false
+}
+
+func (x *Certificate) GetNamespaceOutcome() NamespaceOutcome {
+	if x != nil {
+		return x.NamespaceOutcome
+	}
+	return NamespaceOutcome_NAMESPACE_OUTCOME_UNSPECIFIED
 }
 
 // PutObject creates an object, or replaces the fields that an operator sets. Its value is
@@ -18382,9 +18461,11 @@ type CertificateObservation struct {
 	// For KIND_ISSUED, the certificate is not renewed before this time.
 	RenewWallMs int64 `protobuf:"varint,15,opt,name=renew_wall_ms,json=renewWallMs,proto3" json:"renew_wall_ms,omitempty"`
 	// The remarks are set for KIND_APPLIED and KIND_REMOVED.
-	Remarks       []string `protobuf:"bytes,16,rep,name=remarks,proto3" json:"remarks,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Remarks []string `protobuf:"bytes,16,rep,name=remarks,proto3" json:"remarks,omitempty"`
+	// It is set for KIND_REMOVED.
+	NamespaceOutcome NamespaceOutcome `protobuf:"varint,17,opt,name=namespace_outcome,json=namespaceOutcome,proto3,enum=keysteward.fsm.v1.NamespaceOutcome" json:"namespace_outcome,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *CertificateObservation) Reset() {
@@ -18527,6 +18608,13 @@ func (x *CertificateObservation) GetRemarks() []string {
 		return x.Remarks
 	}
 	return nil
+}
+
+func (x *CertificateObservation) GetNamespaceOutcome() NamespaceOutcome {
+	if x != nil {
+		return x.NamespaceOutcome
+	}
+	return NamespaceOutcome_NAMESPACE_OUTCOME_UNSPECIFIED
 }
 
 // IdentifyCluster reports the UID of a registered Kubernetes cluster.
@@ -20363,10 +20451,11 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	" \x01(\tR\x11kubernetesCluster\x12\x14\n" +
 	"\x05cloud\x18\v \x01(\tR\x05cloud\x12\x1a\n" +
 	"\bprovider\x18\f \x01(\tR\bprovider\x12'\n" +
-	"\fpq_parameter\x18\r \x01(\fB\x04\x80\xb5\x18\x0fR\vpqParameter\"G\n" +
+	"\fpq_parameter\x18\r \x01(\fB\x04\x80\xb5\x18\x0fR\vpqParameter\"k\n" +
 	"\vInstallSeed\x12\x16\n" +
 	"\x06sealed\x18\x01 \x01(\fR\x06sealed\x12 \n" +
-	"\vfingerprint\x18\x02 \x01(\tR\vfingerprint\"\x9c\x02\n" +
+	"\vfingerprint\x18\x02 \x01(\tR\vfingerprint\x12\"\n" +
+	"\tgenerated\x18\x03 \x01(\bB\x04\x80\xb5\x18\x0fR\tgenerated\"\x9c\x02\n" +
 	"\bAllocate\x12(\n" +
 	"\x03pod\x18\x01 \x01(\v2\x16.keysteward.fsm.v1.PodR\x03pod\x12\x12\n" +
 	"\x04keys\x18\x02 \x01(\rR\x04keys\x12\x1a\n" +
@@ -20998,7 +21087,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x03Pod\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x10\n" +
-	"\x03uid\x18\x03 \x01(\tR\x03uid\"\xdf\a\n" +
+	"\x03uid\x18\x03 \x01(\tR\x03uid\"\x84\b\n" +
 	"\x03Key\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.keysteward.fsm.v1.KeyStateR\x05state\x12\x1a\n" +
@@ -21006,7 +21095,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\brestored\x18( \x01(\bR\brestored\x12\x1a\n" +
 	"\breturned\x18- \x01(\bR\breturned\x12\x16\n" +
 	"\x06paused\x181 \x01(\bR\x06paused\x12#\n" +
-	"\rlowers_losses\x183 \x01(\bR\flowersLosses\x12\x18\n" +
+	"\rlowers_losses\x183 \x01(\bR\flowersLosses\x12#\n" +
+	"\rnewly_adopted\x184 \x01(\bR\fnewlyAdopted\x12\x18\n" +
 	"\aordinal\x18\x03 \x01(\rR\aordinal\x12\x16\n" +
 	"\x06origin\x180 \x01(\rR\x06origin\x12\x14\n" +
 	"\x05index\x18\x04 \x01(\x04R\x05index\x12.\n" +
@@ -21541,7 +21631,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x04host\x18\x03 \x01(\tB\x04\x88\xb5\x18\x02R\x04host\x12\x18\n" +
 	"\x04port\x18\x04 \x01(\x03B\x04\x88\xb5\x18\x02R\x04port\x12\x18\n" +
 	"\x04type\x18\x05 \x01(\tB\x04\x88\xb5\x18\x02R\x04type\x12 \n" +
-	"\bpriority\x18\x06 \x01(\x03B\x04\x88\xb5\x18\x02R\bpriority\"\x84\a\n" +
+	"\bpriority\x18\x06 \x01(\x03B\x04\x88\xb5\x18\x02R\bpriority\"\xd6\a\n" +
 	"\vCertificate\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x14\n" +
 	"\x05cloud\x18\x02 \x01(\tR\x05cloud\x12\x1c\n" +
@@ -21574,7 +21664,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x0frejected_serial\x18* \x01(\tR\x0erejectedSerial\x12(\n" +
 	"\x10rejected_wall_ms\x18+ \x01(\x03R\x0erejectedWallMs\x12\x18\n" +
 	"\aremarks\x18, \x03(\tR\aremarks\x12)\n" +
-	"\x10delete_namespace\x180 \x01(\bR\x0fdeleteNamespace\"\xad\x01\n" +
+	"\x10delete_namespace\x180 \x01(\bR\x0fdeleteNamespace\x12P\n" +
+	"\x11namespace_outcome\x181 \x01(\x0e2#.keysteward.fsm.v1.NamespaceOutcomeR\x10namespaceOutcome\"\xad\x01\n" +
 	"\tPutObject\x121\n" +
 	"\x06object\x18\x01 \x01(\v2\x19.keysteward.fsm.v1.ObjectR\x06object\x12\x18\n" +
 	"\areplace\x18\x02 \x01(\bR\areplace\x12S\n" +
@@ -21619,7 +21710,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x05round\x18\x05 \x01(\x04R\x05round\x12\x12\n" +
 	"\x04name\x18\x06 \x01(\tR\x04name\"d\n" +
 	"\x13ObserveCertificates\x12M\n" +
-	"\fobservations\x18\x01 \x03(\v2).keysteward.fsm.v1.CertificateObservationR\fobservations\"\xfc\x05\n" +
+	"\fobservations\x18\x01 \x03(\v2).keysteward.fsm.v1.CertificateObservationR\fobservations\"\xd4\x06\n" +
 	"\x16CertificateObservation\x12B\n" +
 	"\x04kind\x18\x01 \x01(\x0e2..keysteward.fsm.v1.CertificateObservation.KindR\x04kind\x12\x18\n" +
 	"\aproject\x18\x02 \x01(\tR\aproject\x12\x14\n" +
@@ -21640,7 +21731,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x04code\x18\r \x01(\tR\x04code\x12\x16\n" +
 	"\x06detail\x18\x0e \x01(\tR\x06detail\x12(\n" +
 	"\rrenew_wall_ms\x18\x0f \x01(\x03B\x04\x80\xb5\x18\x04R\vrenewWallMs\x12\x1e\n" +
-	"\aremarks\x18\x10 \x03(\tB\x04\x80\xb5\x18\x04R\aremarks\"\xe4\x01\n" +
+	"\aremarks\x18\x10 \x03(\tB\x04\x80\xb5\x18\x04R\aremarks\x12V\n" +
+	"\x11namespace_outcome\x18\x11 \x01(\x0e2#.keysteward.fsm.v1.NamespaceOutcomeB\x04\x80\xb5\x18\x0fR\x10namespaceOutcome\"\xe4\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fKIND_WAITING\x10\x01\x12\x12\n" +
@@ -21848,7 +21940,11 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x18CERTIFICATE_STATE_ISSUED\x10\x04\x12\x1c\n" +
 	"\x18CERTIFICATE_STATE_DENIED\x10\x05\x12\x1c\n" +
 	"\x18CERTIFICATE_STATE_FAILED\x10\x06\x12 \n" +
-	"\x1cCERTIFICATE_STATE_NOT_NEEDED\x10\a:5\n" +
+	"\x1cCERTIFICATE_STATE_NOT_NEEDED\x10\a*\x87\x01\n" +
+	"\x10NamespaceOutcome\x12'\n" +
+	"\x1dNAMESPACE_OUTCOME_UNSPECIFIED\x10\x00\x1a\x04\x80\xb5\x18\x0f\x12#\n" +
+	"\x19NAMESPACE_OUTCOME_DELETED\x10\x01\x1a\x04\x80\xb5\x18\x0f\x12%\n" +
+	"\x1bNAMESPACE_OUTCOME_NOT_OWNED\x10\x02\x1a\x04\x80\xb5\x18\x0f:5\n" +
 	"\x05level\x12\x1d.google.protobuf.FieldOptions\x18І\x03 \x01(\rR\x05level:L\n" +
 	"\x04side\x12\x1d.google.protobuf.FieldOptions\x18ц\x03 \x01(\x0e2\x17.keysteward.fsm.v1.SideR\x04side:U\n" +
 	"\apayment\x12\x1d.google.protobuf.FieldOptions\x18҆\x03 \x01(\x0e2\x1a.keysteward.fsm.v1.PaymentR\apayment:D\n" +
@@ -21867,7 +21963,7 @@ func file_fsm_fsmpb_fsm_proto_rawDescGZIP() []byte {
 	return file_fsm_fsmpb_fsm_proto_rawDescData
 }
 
-var file_fsm_fsmpb_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 25)
+var file_fsm_fsmpb_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 26)
 var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 215)
 var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(Side)(0),                             // 0: keysteward.fsm.v1.Side
@@ -21881,572 +21977,575 @@ var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(CloudState)(0),                       // 8: keysteward.fsm.v1.CloudState
 	(NamespaceChoice)(0),                  // 9: keysteward.fsm.v1.NamespaceChoice
 	(CertificateState)(0),                 // 10: keysteward.fsm.v1.CertificateState
-	(UpdateKeyring_Change)(0),             // 11: keysteward.fsm.v1.UpdateKeyring.Change
-	(PodObservation_Kind)(0),              // 12: keysteward.fsm.v1.PodObservation.Kind
-	(Observation_Kind)(0),                 // 13: keysteward.fsm.v1.Observation.Kind
-	(PauseTarget_Scope)(0),                // 14: keysteward.fsm.v1.PauseTarget.Scope
-	(Pause_Cause)(0),                      // 15: keysteward.fsm.v1.Pause.Cause
-	(Pause_Block)(0),                      // 16: keysteward.fsm.v1.Pause.Block
-	(PoolPod_State)(0),                    // 17: keysteward.fsm.v1.PoolPod.State
-	(PoolPod_Work)(0),                     // 18: keysteward.fsm.v1.PoolPod.Work
-	(Proof_Kind)(0),                       // 19: keysteward.fsm.v1.Proof.Kind
-	(Proof_Check)(0),                      // 20: keysteward.fsm.v1.Proof.Check
-	(StakeChange_State)(0),                // 21: keysteward.fsm.v1.StakeChange.State
-	(StakeOperation_Kind)(0),              // 22: keysteward.fsm.v1.StakeOperation.Kind
-	(ActOnCloud_Action)(0),                // 23: keysteward.fsm.v1.ActOnCloud.Action
-	(CertificateObservation_Kind)(0),      // 24: keysteward.fsm.v1.CertificateObservation.Kind
-	(*Batch)(nil),                         // 25: keysteward.fsm.v1.Batch
-	(*Command)(nil),                       // 26: keysteward.fsm.v1.Command
-	(*AllowExits)(nil),                    // 27: keysteward.fsm.v1.AllowExits
-	(*DropRejectedExit)(nil),              // 28: keysteward.fsm.v1.DropRejectedExit
-	(*PutPool)(nil),                       // 29: keysteward.fsm.v1.PutPool
-	(*DeletePool)(nil),                    // 30: keysteward.fsm.v1.DeletePool
-	(*MoveKeys)(nil),                      // 31: keysteward.fsm.v1.MoveKeys
-	(*OfferKeys)(nil),                     // 32: keysteward.fsm.v1.OfferKeys
-	(*RegisterOffers)(nil),                // 33: keysteward.fsm.v1.RegisterOffers
-	(*ObserveOffers)(nil),                 // 34: keysteward.fsm.v1.ObserveOffers
-	(*ApproveDeposit)(nil),                // 35: keysteward.fsm.v1.ApproveDeposit
-	(*SetPoolPod)(nil),                    // 36: keysteward.fsm.v1.SetPoolPod
-	(*AllocateToSigner)(nil),              // 37: keysteward.fsm.v1.AllocateToSigner
-	(*DecideSignatures)(nil),              // 38: keysteward.fsm.v1.DecideSignatures
-	(*Network)(nil),                       // 39: keysteward.fsm.v1.Network
-	(*ObserveGenesis)(nil),                // 40: keysteward.fsm.v1.ObserveGenesis
-	(*SetNetwork)(nil),                    // 41: keysteward.fsm.v1.SetNetwork
-	(*SigningRequest)(nil),                // 42: keysteward.fsm.v1.SigningRequest
-	(*KeysOfPod)(nil),                     // 43: keysteward.fsm.v1.KeysOfPod
-	(*ConfirmChain)(nil),                  // 44: keysteward.fsm.v1.ConfirmChain
-	(*ObserveJustified)(nil),              // 45: keysteward.fsm.v1.ObserveJustified
-	(*ImportHistory)(nil),                 // 46: keysteward.fsm.v1.ImportHistory
-	(*RaiseFeatureLevel)(nil),             // 47: keysteward.fsm.v1.RaiseFeatureLevel
-	(*Checkpoint)(nil),                    // 48: keysteward.fsm.v1.Checkpoint
-	(*Mark)(nil),                          // 49: keysteward.fsm.v1.Mark
-	(*Caller)(nil),                        // 50: keysteward.fsm.v1.Caller
-	(*CreateToken)(nil),                   // 51: keysteward.fsm.v1.CreateToken
-	(*RevokeToken)(nil),                   // 52: keysteward.fsm.v1.RevokeToken
-	(*ExtendTokens)(nil),                  // 53: keysteward.fsm.v1.ExtendTokens
-	(*ConfirmToken)(nil),                  // 54: keysteward.fsm.v1.ConfirmToken
-	(*RecordAct)(nil),                     // 55: keysteward.fsm.v1.RecordAct
-	(*BeginSession)(nil),                  // 56: keysteward.fsm.v1.BeginSession
-	(*Tick)(nil),                          // 57: keysteward.fsm.v1.Tick
-	(*SetMember)(nil),                     // 58: keysteward.fsm.v1.SetMember
-	(*RemoveMember)(nil),                  // 59: keysteward.fsm.v1.RemoveMember
-	(*InstallKeyring)(nil),                // 60: keysteward.fsm.v1.InstallKeyring
-	(*UpdateKeyring)(nil),                 // 61: keysteward.fsm.v1.UpdateKeyring
-	(*Reseal)(nil),                        // 62: keysteward.fsm.v1.Reseal
-	(*Resealed)(nil),                      // 63: keysteward.fsm.v1.Resealed
-	(*InstallSeed)(nil),                   // 64: keysteward.fsm.v1.InstallSeed
-	(*Allocate)(nil),                      // 65: keysteward.fsm.v1.Allocate
-	(*Release)(nil),                       // 66: keysteward.fsm.v1.Release
-	(*ObservePods)(nil),                   // 67: keysteward.fsm.v1.ObservePods
-	(*PodObservation)(nil),                // 68: keysteward.fsm.v1.PodObservation
-	(*RenewLease)(nil),                    // 69: keysteward.fsm.v1.RenewLease
-	(*GenerateKeys)(nil),                  // 70: keysteward.fsm.v1.GenerateKeys
-	(*OpenAccount)(nil),                   // 71: keysteward.fsm.v1.OpenAccount
-	(*SignDeposits)(nil),                  // 72: keysteward.fsm.v1.SignDeposits
-	(*SignedDeposit)(nil),                 // 73: keysteward.fsm.v1.SignedDeposit
-	(*ObserveDeposits)(nil),               // 74: keysteward.fsm.v1.ObserveDeposits
-	(*Observation)(nil),                   // 75: keysteward.fsm.v1.Observation
-	(*SetDepositStatus)(nil),              // 76: keysteward.fsm.v1.SetDepositStatus
-	(*SetSpareKeys)(nil),                  // 77: keysteward.fsm.v1.SetSpareKeys
-	(*StopAccount)(nil),                   // 78: keysteward.fsm.v1.StopAccount
-	(*ResumeDeposits)(nil),                // 79: keysteward.fsm.v1.ResumeDeposits
-	(*AdvanceNonce)(nil),                  // 80: keysteward.fsm.v1.AdvanceNonce
-	(*ReplaceDeposit)(nil),                // 81: keysteward.fsm.v1.ReplaceDeposit
-	(*ImportKeys)(nil),                    // 82: keysteward.fsm.v1.ImportKeys
-	(*ImportedKey)(nil),                   // 83: keysteward.fsm.v1.ImportedKey
-	(*ConfirmStopped)(nil),                // 84: keysteward.fsm.v1.ConfirmStopped
-	(*ObserveActivity)(nil),               // 85: keysteward.fsm.v1.ObserveActivity
-	(*PauseTarget)(nil),                   // 86: keysteward.fsm.v1.PauseTarget
-	(*Pause)(nil),                         // 87: keysteward.fsm.v1.Pause
-	(*PauseSigning)(nil),                  // 88: keysteward.fsm.v1.PauseSigning
-	(*ResumeSigning)(nil),                 // 89: keysteward.fsm.v1.ResumeSigning
-	(*ObserveImports)(nil),                // 90: keysteward.fsm.v1.ObserveImports
-	(*WaiveDeposit)(nil),                  // 91: keysteward.fsm.v1.WaiveDeposit
-	(*ExportKeys)(nil),                    // 92: keysteward.fsm.v1.ExportKeys
-	(*EraseKeys)(nil),                     // 93: keysteward.fsm.v1.EraseKeys
-	(*Erasure)(nil),                       // 94: keysteward.fsm.v1.Erasure
-	(*UndoneImport)(nil),                  // 95: keysteward.fsm.v1.UndoneImport
-	(*UnretireKey)(nil),                   // 96: keysteward.fsm.v1.UnretireKey
-	(*RetireKeys)(nil),                    // 97: keysteward.fsm.v1.RetireKeys
-	(*ObserveValidators)(nil),             // 98: keysteward.fsm.v1.ObserveValidators
-	(*Validator)(nil),                     // 99: keysteward.fsm.v1.Validator
-	(*AdoptKeys)(nil),                     // 100: keysteward.fsm.v1.AdoptKeys
-	(*FoundKey)(nil),                      // 101: keysteward.fsm.v1.FoundKey
-	(*AdoptMoreKeys)(nil),                 // 102: keysteward.fsm.v1.AdoptMoreKeys
-	(*StageRestore)(nil),                  // 103: keysteward.fsm.v1.StageRestore
-	(*AbandonRestore)(nil),                // 104: keysteward.fsm.v1.AbandonRestore
-	(*FinishRestore)(nil),                 // 105: keysteward.fsm.v1.FinishRestore
-	(*ConfirmRestore)(nil),                // 106: keysteward.fsm.v1.ConfirmRestore
-	(*SettleAccount)(nil),                 // 107: keysteward.fsm.v1.SettleAccount
-	(*SeeFinal)(nil),                      // 108: keysteward.fsm.v1.SeeFinal
-	(*Record)(nil),                        // 109: keysteward.fsm.v1.Record
-	(*Header)(nil),                        // 110: keysteward.fsm.v1.Header
-	(*Trailer)(nil),                       // 111: keysteward.fsm.v1.Trailer
-	(*Meta)(nil),                          // 112: keysteward.fsm.v1.Meta
-	(*Offers)(nil),                        // 113: keysteward.fsm.v1.Offers
-	(*Pool)(nil),                          // 114: keysteward.fsm.v1.Pool
-	(*DisputedPool)(nil),                  // 115: keysteward.fsm.v1.DisputedPool
-	(*LastMove)(nil),                      // 116: keysteward.fsm.v1.LastMove
-	(*LostKeys)(nil),                      // 117: keysteward.fsm.v1.LostKeys
-	(*ReturnWindow)(nil),                  // 118: keysteward.fsm.v1.ReturnWindow
-	(*ClearLostKeys)(nil),                 // 119: keysteward.fsm.v1.ClearLostKeys
-	(*CountedExit)(nil),                   // 120: keysteward.fsm.v1.CountedExit
-	(*SubmittedExit)(nil),                 // 121: keysteward.fsm.v1.SubmittedExit
-	(*ObservedCredentials)(nil),           // 122: keysteward.fsm.v1.ObservedCredentials
-	(*PoolSettings)(nil),                  // 123: keysteward.fsm.v1.PoolSettings
-	(*Bidding)(nil),                       // 124: keysteward.fsm.v1.Bidding
-	(*Builder)(nil),                       // 125: keysteward.fsm.v1.Builder
-	(*DepositTerms)(nil),                  // 126: keysteward.fsm.v1.DepositTerms
-	(*Offer)(nil),                         // 127: keysteward.fsm.v1.Offer
-	(*PoolPod)(nil),                       // 128: keysteward.fsm.v1.PoolPod
-	(*Restore)(nil),                       // 129: keysteward.fsm.v1.Restore
-	(*Choice)(nil),                        // 130: keysteward.fsm.v1.Choice
-	(*IndexRange)(nil),                    // 131: keysteward.fsm.v1.IndexRange
-	(*AllowReplacements)(nil),             // 132: keysteward.fsm.v1.AllowReplacements
-	(*Staging)(nil),                       // 133: keysteward.fsm.v1.Staging
-	(*Staged)(nil),                        // 134: keysteward.fsm.v1.Staged
-	(*SealState)(nil),                     // 135: keysteward.fsm.v1.SealState
-	(*DataKeyUse)(nil),                    // 136: keysteward.fsm.v1.DataKeyUse
-	(*SeedSearch)(nil),                    // 137: keysteward.fsm.v1.SeedSearch
-	(*FinalBlock)(nil),                    // 138: keysteward.fsm.v1.FinalBlock
-	(*Stake)(nil),                         // 139: keysteward.fsm.v1.Stake
-	(*Member)(nil),                        // 140: keysteward.fsm.v1.Member
-	(*KeyEncryptionKey)(nil),              // 141: keysteward.fsm.v1.KeyEncryptionKey
-	(*Secret)(nil),                        // 142: keysteward.fsm.v1.Secret
-	(*Token)(nil),                         // 143: keysteward.fsm.v1.Token
-	(*Pod)(nil),                           // 144: keysteward.fsm.v1.Pod
-	(*Key)(nil),                           // 145: keysteward.fsm.v1.Key
-	(*Request)(nil),                       // 146: keysteward.fsm.v1.Request
-	(*Proof)(nil),                         // 147: keysteward.fsm.v1.Proof
-	(*Allocation)(nil),                    // 148: keysteward.fsm.v1.Allocation
-	(*SigningHistory)(nil),                // 149: keysteward.fsm.v1.SigningHistory
-	(*SourceBound)(nil),                   // 150: keysteward.fsm.v1.SourceBound
-	(*SignedBlock)(nil),                   // 151: keysteward.fsm.v1.SignedBlock
-	(*SignedAttestation)(nil),             // 152: keysteward.fsm.v1.SignedAttestation
-	(*SigningRefusal)(nil),                // 153: keysteward.fsm.v1.SigningRefusal
-	(*RemotePod)(nil),                     // 154: keysteward.fsm.v1.RemotePod
-	(*Deposit)(nil),                       // 155: keysteward.fsm.v1.Deposit
-	(*Attempt)(nil),                       // 156: keysteward.fsm.v1.Attempt
-	(*Loss)(nil),                          // 157: keysteward.fsm.v1.Loss
-	(*Account)(nil),                       // 158: keysteward.fsm.v1.Account
-	(*NonceRange)(nil),                    // 159: keysteward.fsm.v1.NonceRange
-	(*Stop)(nil),                          // 160: keysteward.fsm.v1.Stop
-	(*DepositStatus)(nil),                 // 161: keysteward.fsm.v1.DepositStatus
-	(*Funds)(nil),                         // 162: keysteward.fsm.v1.Funds
-	(*Audit)(nil),                         // 163: keysteward.fsm.v1.Audit
-	(*StakeChange)(nil),                   // 164: keysteward.fsm.v1.StakeChange
-	(*PendingWithdrawals)(nil),            // 165: keysteward.fsm.v1.PendingWithdrawals
-	(*StakeOperation)(nil),                // 166: keysteward.fsm.v1.StakeOperation
-	(*PlanStakeChange)(nil),               // 167: keysteward.fsm.v1.PlanStakeChange
-	(*SignStakeChange)(nil),               // 168: keysteward.fsm.v1.SignStakeChange
-	(*FinishStakeChange)(nil),             // 169: keysteward.fsm.v1.FinishStakeChange
-	(*Metadata)(nil),                      // 170: keysteward.fsm.v1.Metadata
-	(*Object)(nil),                        // 171: keysteward.fsm.v1.Object
-	(*Project)(nil),                       // 172: keysteward.fsm.v1.Project
-	(*ClusterProvider)(nil),               // 173: keysteward.fsm.v1.ClusterProvider
-	(*Rsync)(nil),                         // 174: keysteward.fsm.v1.Rsync
-	(*KubernetesCluster)(nil),             // 175: keysteward.fsm.v1.KubernetesCluster
-	(*ClusterHealth)(nil),                 // 176: keysteward.fsm.v1.ClusterHealth
-	(*ObserveCluster)(nil),                // 177: keysteward.fsm.v1.ObserveCluster
-	(*LogicalCloud)(nil),                  // 178: keysteward.fsm.v1.LogicalCloud
-	(*NamespaceGrants)(nil),               // 179: keysteward.fsm.v1.NamespaceGrants
-	(*DisputedCloud)(nil),                 // 180: keysteward.fsm.v1.DisputedCloud
-	(*CloudPlan)(nil),                     // 181: keysteward.fsm.v1.CloudPlan
-	(*CloudSettings)(nil),                 // 182: keysteward.fsm.v1.CloudSettings
-	(*CloudUser)(nil),                     // 183: keysteward.fsm.v1.CloudUser
-	(*Identities)(nil),                    // 184: keysteward.fsm.v1.Identities
-	(*Identity)(nil),                      // 185: keysteward.fsm.v1.Identity
-	(*Suspension)(nil),                    // 186: keysteward.fsm.v1.Suspension
-	(*PersonMark)(nil),                    // 187: keysteward.fsm.v1.PersonMark
-	(*SetSuspension)(nil),                 // 188: keysteward.fsm.v1.SetSuspension
-	(*UserKey)(nil),                       // 189: keysteward.fsm.v1.UserKey
-	(*ClusterRoleGrant)(nil),              // 190: keysteward.fsm.v1.ClusterRoleGrant
-	(*CloudKey)(nil),                      // 191: keysteward.fsm.v1.CloudKey
-	(*CloudAction)(nil),                   // 192: keysteward.fsm.v1.CloudAction
-	(*ClusterReference)(nil),              // 193: keysteward.fsm.v1.ClusterReference
-	(*UserPermission)(nil),                // 194: keysteward.fsm.v1.UserPermission
-	(*ClusterQuota)(nil),                  // 195: keysteward.fsm.v1.ClusterQuota
-	(*KeyValues)(nil),                     // 196: keysteward.fsm.v1.KeyValues
-	(*ClusterLabel)(nil),                  // 197: keysteward.fsm.v1.ClusterLabel
-	(*ClusterKeyValues)(nil),              // 198: keysteward.fsm.v1.ClusterKeyValues
-	(*Controller)(nil),                    // 199: keysteward.fsm.v1.Controller
-	(*Certificate)(nil),                   // 200: keysteward.fsm.v1.Certificate
-	(*PutObject)(nil),                     // 201: keysteward.fsm.v1.PutObject
-	(*DeleteObject)(nil),                  // 202: keysteward.fsm.v1.DeleteObject
-	(*ActOnCloud)(nil),                    // 203: keysteward.fsm.v1.ActOnCloud
-	(*InstallCloudKey)(nil),               // 204: keysteward.fsm.v1.InstallCloudKey
-	(*RequestCertificates)(nil),           // 205: keysteward.fsm.v1.RequestCertificates
-	(*CertificateRequest)(nil),            // 206: keysteward.fsm.v1.CertificateRequest
-	(*ObserveCertificates)(nil),           // 207: keysteward.fsm.v1.ObserveCertificates
-	(*CertificateObservation)(nil),        // 208: keysteward.fsm.v1.CertificateObservation
-	(*IdentifyCluster)(nil),               // 209: keysteward.fsm.v1.IdentifyCluster
-	(*DiscloseKubeconfig)(nil),            // 210: keysteward.fsm.v1.DiscloseKubeconfig
-	(*PQKey)(nil),                         // 211: keysteward.fsm.v1.PQKey
-	(*PQAccount)(nil),                     // 212: keysteward.fsm.v1.PQAccount
-	(*LeafRange)(nil),                     // 213: keysteward.fsm.v1.LeafRange
-	(*PQTrees)(nil),                       // 214: keysteward.fsm.v1.PQTrees
-	(*PQRequest)(nil),                     // 215: keysteward.fsm.v1.PQRequest
-	(*PQValidator)(nil),                   // 216: keysteward.fsm.v1.PQValidator
-	(*IssuedPQRequest)(nil),               // 217: keysteward.fsm.v1.IssuedPQRequest
-	(*SentPQRequest)(nil),                 // 218: keysteward.fsm.v1.SentPQRequest
-	(*PQTarget)(nil),                      // 219: keysteward.fsm.v1.PQTarget
-	(*PQChain)(nil),                       // 220: keysteward.fsm.v1.PQChain
-	(*AssignPQKeys)(nil),                  // 221: keysteward.fsm.v1.AssignPQKeys
-	(*ImportPQKey)(nil),                   // 222: keysteward.fsm.v1.ImportPQKey
-	(*StorePQTrees)(nil),                  // 223: keysteward.fsm.v1.StorePQTrees
-	(*IssuePQRequests)(nil),               // 224: keysteward.fsm.v1.IssuePQRequests
-	(*PQOrder)(nil),                       // 225: keysteward.fsm.v1.PQOrder
-	(*ObservePQRequests)(nil),             // 226: keysteward.fsm.v1.ObservePQRequests
-	(*AllowExits_Exit)(nil),               // 227: keysteward.fsm.v1.AllowExits.Exit
-	(*ObserveActivity_Finding)(nil),       // 228: keysteward.fsm.v1.ObserveActivity.Finding
-	nil,                                   // 229: keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
-	nil,                                   // 230: keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	nil,                                   // 231: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	nil,                                   // 232: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	nil,                                   // 233: keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
-	nil,                                   // 234: keysteward.fsm.v1.CloudSettings.LabelsEntry
-	nil,                                   // 235: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	nil,                                   // 236: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	nil,                                   // 237: keysteward.fsm.v1.CloudSettings.AnnotationsEntry
-	nil,                                   // 238: keysteward.fsm.v1.Identities.UsersEntry
-	nil,                                   // 239: keysteward.fsm.v1.ClusterQuota.HardEntry
-	(*descriptorpb.FieldOptions)(nil),     // 240: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 241: google.protobuf.EnumValueOptions
+	(NamespaceOutcome)(0),                 // 11: keysteward.fsm.v1.NamespaceOutcome
+	(UpdateKeyring_Change)(0),             // 12: keysteward.fsm.v1.UpdateKeyring.Change
+	(PodObservation_Kind)(0),              // 13: keysteward.fsm.v1.PodObservation.Kind
+	(Observation_Kind)(0),                 // 14: keysteward.fsm.v1.Observation.Kind
+	(PauseTarget_Scope)(0),                // 15: keysteward.fsm.v1.PauseTarget.Scope
+	(Pause_Cause)(0),                      // 16: keysteward.fsm.v1.Pause.Cause
+	(Pause_Block)(0),                      // 17: keysteward.fsm.v1.Pause.Block
+	(PoolPod_State)(0),                    // 18: keysteward.fsm.v1.PoolPod.State
+	(PoolPod_Work)(0),                     // 19: keysteward.fsm.v1.PoolPod.Work
+	(Proof_Kind)(0),                       // 20: keysteward.fsm.v1.Proof.Kind
+	(Proof_Check)(0),                      // 21: keysteward.fsm.v1.Proof.Check
+	(StakeChange_State)(0),                // 22: keysteward.fsm.v1.StakeChange.State
+	(StakeOperation_Kind)(0),              // 23: keysteward.fsm.v1.StakeOperation.Kind
+	(ActOnCloud_Action)(0),                // 24: keysteward.fsm.v1.ActOnCloud.Action
+	(CertificateObservation_Kind)(0),      // 25: keysteward.fsm.v1.CertificateObservation.Kind
+	(*Batch)(nil),                         // 26: keysteward.fsm.v1.Batch
+	(*Command)(nil),                       // 27: keysteward.fsm.v1.Command
+	(*AllowExits)(nil),                    // 28: keysteward.fsm.v1.AllowExits
+	(*DropRejectedExit)(nil),              // 29: keysteward.fsm.v1.DropRejectedExit
+	(*PutPool)(nil),                       // 30: keysteward.fsm.v1.PutPool
+	(*DeletePool)(nil),                    // 31: keysteward.fsm.v1.DeletePool
+	(*MoveKeys)(nil),                      // 32: keysteward.fsm.v1.MoveKeys
+	(*OfferKeys)(nil),                     // 33: keysteward.fsm.v1.OfferKeys
+	(*RegisterOffers)(nil),                // 34: keysteward.fsm.v1.RegisterOffers
+	(*ObserveOffers)(nil),                 // 35: keysteward.fsm.v1.ObserveOffers
+	(*ApproveDeposit)(nil),                // 36: keysteward.fsm.v1.ApproveDeposit
+	(*SetPoolPod)(nil),                    // 37: keysteward.fsm.v1.SetPoolPod
+	(*AllocateToSigner)(nil),              // 38: keysteward.fsm.v1.AllocateToSigner
+	(*DecideSignatures)(nil),              // 39: keysteward.fsm.v1.DecideSignatures
+	(*Network)(nil),                       // 40: keysteward.fsm.v1.Network
+	(*ObserveGenesis)(nil),                // 41: keysteward.fsm.v1.ObserveGenesis
+	(*SetNetwork)(nil),                    // 42: keysteward.fsm.v1.SetNetwork
+	(*SigningRequest)(nil),                // 43: keysteward.fsm.v1.SigningRequest
+	(*KeysOfPod)(nil),                     // 44: keysteward.fsm.v1.KeysOfPod
+	(*ConfirmChain)(nil),                  // 45: keysteward.fsm.v1.ConfirmChain
+	(*ObserveJustified)(nil),              // 46: keysteward.fsm.v1.ObserveJustified
+	(*ImportHistory)(nil),                 // 47: keysteward.fsm.v1.ImportHistory
+	(*RaiseFeatureLevel)(nil),             // 48: keysteward.fsm.v1.RaiseFeatureLevel
+	(*Checkpoint)(nil),                    // 49: keysteward.fsm.v1.Checkpoint
+	(*Mark)(nil),                          // 50: keysteward.fsm.v1.Mark
+	(*Caller)(nil),                        // 51: keysteward.fsm.v1.Caller
+	(*CreateToken)(nil),                   // 52: keysteward.fsm.v1.CreateToken
+	(*RevokeToken)(nil),                   // 53: keysteward.fsm.v1.RevokeToken
+	(*ExtendTokens)(nil),                  // 54: keysteward.fsm.v1.ExtendTokens
+	(*ConfirmToken)(nil),                  // 55: keysteward.fsm.v1.ConfirmToken
+	(*RecordAct)(nil),                     // 56: keysteward.fsm.v1.RecordAct
+	(*BeginSession)(nil),                  // 57: keysteward.fsm.v1.BeginSession
+	(*Tick)(nil),                          // 58: keysteward.fsm.v1.Tick
+	(*SetMember)(nil),                     // 59: keysteward.fsm.v1.SetMember
+	(*RemoveMember)(nil),                  // 60: keysteward.fsm.v1.RemoveMember
+	(*InstallKeyring)(nil),                // 61: keysteward.fsm.v1.InstallKeyring
+	(*UpdateKeyring)(nil),                 // 62: keysteward.fsm.v1.UpdateKeyring
+	(*Reseal)(nil),                        // 63: keysteward.fsm.v1.Reseal
+	(*Resealed)(nil),                      // 64: keysteward.fsm.v1.Resealed
+	(*InstallSeed)(nil),                   // 65: keysteward.fsm.v1.InstallSeed
+	(*Allocate)(nil),                      // 66: keysteward.fsm.v1.Allocate
+	(*Release)(nil),                       // 67: keysteward.fsm.v1.Release
+	(*ObservePods)(nil),                   // 68: keysteward.fsm.v1.ObservePods
+	(*PodObservation)(nil),                // 69: keysteward.fsm.v1.PodObservation
+	(*RenewLease)(nil),                    // 70: keysteward.fsm.v1.RenewLease
+	(*GenerateKeys)(nil),                  // 71: keysteward.fsm.v1.GenerateKeys
+	(*OpenAccount)(nil),                   // 72: keysteward.fsm.v1.OpenAccount
+	(*SignDeposits)(nil),                  // 73: keysteward.fsm.v1.SignDeposits
+	(*SignedDeposit)(nil),                 // 74: keysteward.fsm.v1.SignedDeposit
+	(*ObserveDeposits)(nil),               // 75: keysteward.fsm.v1.ObserveDeposits
+	(*Observation)(nil),                   // 76: keysteward.fsm.v1.Observation
+	(*SetDepositStatus)(nil),              // 77: keysteward.fsm.v1.SetDepositStatus
+	(*SetSpareKeys)(nil),                  // 78: keysteward.fsm.v1.SetSpareKeys
+	(*StopAccount)(nil),                   // 79: keysteward.fsm.v1.StopAccount
+	(*ResumeDeposits)(nil),                // 80: keysteward.fsm.v1.ResumeDeposits
+	(*AdvanceNonce)(nil),                  // 81: keysteward.fsm.v1.AdvanceNonce
+	(*ReplaceDeposit)(nil),                // 82: keysteward.fsm.v1.ReplaceDeposit
+	(*ImportKeys)(nil),                    // 83: keysteward.fsm.v1.ImportKeys
+	(*ImportedKey)(nil),                   // 84: keysteward.fsm.v1.ImportedKey
+	(*ConfirmStopped)(nil),                // 85: keysteward.fsm.v1.ConfirmStopped
+	(*ObserveActivity)(nil),               // 86: keysteward.fsm.v1.ObserveActivity
+	(*PauseTarget)(nil),                   // 87: keysteward.fsm.v1.PauseTarget
+	(*Pause)(nil),                         // 88: keysteward.fsm.v1.Pause
+	(*PauseSigning)(nil),                  // 89: keysteward.fsm.v1.PauseSigning
+	(*ResumeSigning)(nil),                 // 90: keysteward.fsm.v1.ResumeSigning
+	(*ObserveImports)(nil),                // 91: keysteward.fsm.v1.ObserveImports
+	(*WaiveDeposit)(nil),                  // 92: keysteward.fsm.v1.WaiveDeposit
+	(*ExportKeys)(nil),                    // 93: keysteward.fsm.v1.ExportKeys
+	(*EraseKeys)(nil),                     // 94: keysteward.fsm.v1.EraseKeys
+	(*Erasure)(nil),                       // 95: keysteward.fsm.v1.Erasure
+	(*UndoneImport)(nil),                  // 96: keysteward.fsm.v1.UndoneImport
+	(*UnretireKey)(nil),                   // 97: keysteward.fsm.v1.UnretireKey
+	(*RetireKeys)(nil),                    // 98: keysteward.fsm.v1.RetireKeys
+	(*ObserveValidators)(nil),             // 99: keysteward.fsm.v1.ObserveValidators
+	(*Validator)(nil),                     // 100: keysteward.fsm.v1.Validator
+	(*AdoptKeys)(nil),                     // 101: keysteward.fsm.v1.AdoptKeys
+	(*FoundKey)(nil),                      // 102: keysteward.fsm.v1.FoundKey
+	(*AdoptMoreKeys)(nil),                 // 103: keysteward.fsm.v1.AdoptMoreKeys
+	(*StageRestore)(nil),                  // 104: keysteward.fsm.v1.StageRestore
+	(*AbandonRestore)(nil),                // 105: keysteward.fsm.v1.AbandonRestore
+	(*FinishRestore)(nil),                 // 106: keysteward.fsm.v1.FinishRestore
+	(*ConfirmRestore)(nil),                // 107: keysteward.fsm.v1.ConfirmRestore
+	(*SettleAccount)(nil),                 // 108: keysteward.fsm.v1.SettleAccount
+	(*SeeFinal)(nil),                      // 109: keysteward.fsm.v1.SeeFinal
+	(*Record)(nil),                        // 110: keysteward.fsm.v1.Record
+	(*Header)(nil),                        // 111: keysteward.fsm.v1.Header
+	(*Trailer)(nil),                       // 112: keysteward.fsm.v1.Trailer
+	(*Meta)(nil),                          // 113: keysteward.fsm.v1.Meta
+	(*Offers)(nil),                        // 114: keysteward.fsm.v1.Offers
+	(*Pool)(nil),                          // 115: keysteward.fsm.v1.Pool
+	(*DisputedPool)(nil),                  // 116: keysteward.fsm.v1.DisputedPool
+	(*LastMove)(nil),                      // 117: keysteward.fsm.v1.LastMove
+	(*LostKeys)(nil),                      // 118: keysteward.fsm.v1.LostKeys
+	(*ReturnWindow)(nil),                  // 119: keysteward.fsm.v1.ReturnWindow
+	(*ClearLostKeys)(nil),                 // 120: keysteward.fsm.v1.ClearLostKeys
+	(*CountedExit)(nil),                   // 121: keysteward.fsm.v1.CountedExit
+	(*SubmittedExit)(nil),                 // 122: keysteward.fsm.v1.SubmittedExit
+	(*ObservedCredentials)(nil),           // 123: keysteward.fsm.v1.ObservedCredentials
+	(*PoolSettings)(nil),                  // 124: keysteward.fsm.v1.PoolSettings
+	(*Bidding)(nil),                       // 125: keysteward.fsm.v1.Bidding
+	(*Builder)(nil),                       // 126: keysteward.fsm.v1.Builder
+	(*DepositTerms)(nil),                  // 127: keysteward.fsm.v1.DepositTerms
+	(*Offer)(nil),                         // 128: keysteward.fsm.v1.Offer
+	(*PoolPod)(nil),                       // 129: keysteward.fsm.v1.PoolPod
+	(*Restore)(nil),                       // 130: keysteward.fsm.v1.Restore
+	(*Choice)(nil),                        // 131: keysteward.fsm.v1.Choice
+	(*IndexRange)(nil),                    // 132: keysteward.fsm.v1.IndexRange
+	(*AllowReplacements)(nil),             // 133: keysteward.fsm.v1.AllowReplacements
+	(*Staging)(nil),                       // 134: keysteward.fsm.v1.Staging
+	(*Staged)(nil),                        // 135: keysteward.fsm.v1.Staged
+	(*SealState)(nil),                     // 136: keysteward.fsm.v1.SealState
+	(*DataKeyUse)(nil),                    // 137: keysteward.fsm.v1.DataKeyUse
+	(*SeedSearch)(nil),                    // 138: keysteward.fsm.v1.SeedSearch
+	(*FinalBlock)(nil),                    // 139: keysteward.fsm.v1.FinalBlock
+	(*Stake)(nil),                         // 140: keysteward.fsm.v1.Stake
+	(*Member)(nil),                        // 141: keysteward.fsm.v1.Member
+	(*KeyEncryptionKey)(nil),              // 142: keysteward.fsm.v1.KeyEncryptionKey
+	(*Secret)(nil),                        // 143: keysteward.fsm.v1.Secret
+	(*Token)(nil),                         // 144: keysteward.fsm.v1.Token
+	(*Pod)(nil),                           // 145: keysteward.fsm.v1.Pod
+	(*Key)(nil),                           // 146: keysteward.fsm.v1.Key
+	(*Request)(nil),                       // 147: keysteward.fsm.v1.Request
+	(*Proof)(nil),                         // 148: keysteward.fsm.v1.Proof
+	(*Allocation)(nil),                    // 149: keysteward.fsm.v1.Allocation
+	(*SigningHistory)(nil),                // 150: keysteward.fsm.v1.SigningHistory
+	(*SourceBound)(nil),                   // 151: keysteward.fsm.v1.SourceBound
+	(*SignedBlock)(nil),                   // 152: keysteward.fsm.v1.SignedBlock
+	(*SignedAttestation)(nil),             // 153: keysteward.fsm.v1.SignedAttestation
+	(*SigningRefusal)(nil),                // 154: keysteward.fsm.v1.SigningRefusal
+	(*RemotePod)(nil),                     // 155: keysteward.fsm.v1.RemotePod
+	(*Deposit)(nil),                       // 156: keysteward.fsm.v1.Deposit
+	(*Attempt)(nil),                       // 157: keysteward.fsm.v1.Attempt
+	(*Loss)(nil),                          // 158: keysteward.fsm.v1.Loss
+	(*Account)(nil),                       // 159: keysteward.fsm.v1.Account
+	(*NonceRange)(nil),                    // 160: keysteward.fsm.v1.NonceRange
+	(*Stop)(nil),                          // 161: keysteward.fsm.v1.Stop
+	(*DepositStatus)(nil),                 // 162: keysteward.fsm.v1.DepositStatus
+	(*Funds)(nil),                         // 163: keysteward.fsm.v1.Funds
+	(*Audit)(nil),                         // 164: keysteward.fsm.v1.Audit
+	(*StakeChange)(nil),                   // 165: keysteward.fsm.v1.StakeChange
+	(*PendingWithdrawals)(nil),            // 166: keysteward.fsm.v1.PendingWithdrawals
+	(*StakeOperation)(nil),                // 167: keysteward.fsm.v1.StakeOperation
+	(*PlanStakeChange)(nil),               // 168: keysteward.fsm.v1.PlanStakeChange
+	(*SignStakeChange)(nil),               // 169: keysteward.fsm.v1.SignStakeChange
+	(*FinishStakeChange)(nil),             // 170: keysteward.fsm.v1.FinishStakeChange
+	(*Metadata)(nil),                      // 171: keysteward.fsm.v1.Metadata
+	(*Object)(nil),                        // 172: keysteward.fsm.v1.Object
+	(*Project)(nil),                       // 173: keysteward.fsm.v1.Project
+	(*ClusterProvider)(nil),               // 174: keysteward.fsm.v1.ClusterProvider
+	(*Rsync)(nil),                         // 175: keysteward.fsm.v1.Rsync
+	(*KubernetesCluster)(nil),             // 176: keysteward.fsm.v1.KubernetesCluster
+	(*ClusterHealth)(nil),                 // 177: keysteward.fsm.v1.ClusterHealth
+	(*ObserveCluster)(nil),                // 178: keysteward.fsm.v1.ObserveCluster
+	(*LogicalCloud)(nil),                  // 179: keysteward.fsm.v1.LogicalCloud
+	(*NamespaceGrants)(nil),               // 180: keysteward.fsm.v1.NamespaceGrants
+	(*DisputedCloud)(nil),                 // 181: keysteward.fsm.v1.DisputedCloud
+	(*CloudPlan)(nil),                     // 182: keysteward.fsm.v1.CloudPlan
+	(*CloudSettings)(nil),                 // 183: keysteward.fsm.v1.CloudSettings
+	(*CloudUser)(nil),                     // 184: keysteward.fsm.v1.CloudUser
+	(*Identities)(nil),                    // 185: keysteward.fsm.v1.Identities
+	(*Identity)(nil),                      // 186: keysteward.fsm.v1.Identity
+	(*Suspension)(nil),                    // 187: keysteward.fsm.v1.Suspension
+	(*PersonMark)(nil),                    // 188: keysteward.fsm.v1.PersonMark
+	(*SetSuspension)(nil),                 // 189: keysteward.fsm.v1.SetSuspension
+	(*UserKey)(nil),                       // 190: keysteward.fsm.v1.UserKey
+	(*ClusterRoleGrant)(nil),              // 191: keysteward.fsm.v1.ClusterRoleGrant
+	(*CloudKey)(nil),                      // 192: keysteward.fsm.v1.CloudKey
+	(*CloudAction)(nil),                   // 193: keysteward.fsm.v1.CloudAction
+	(*ClusterReference)(nil),              // 194: keysteward.fsm.v1.ClusterReference
+	(*UserPermission)(nil),                // 195: keysteward.fsm.v1.UserPermission
+	(*ClusterQuota)(nil),                  // 196: keysteward.fsm.v1.ClusterQuota
+	(*KeyValues)(nil),                     // 197: keysteward.fsm.v1.KeyValues
+	(*ClusterLabel)(nil),                  // 198: keysteward.fsm.v1.ClusterLabel
+	(*ClusterKeyValues)(nil),              // 199: keysteward.fsm.v1.ClusterKeyValues
+	(*Controller)(nil),                    // 200: keysteward.fsm.v1.Controller
+	(*Certificate)(nil),                   // 201: keysteward.fsm.v1.Certificate
+	(*PutObject)(nil),                     // 202: keysteward.fsm.v1.PutObject
+	(*DeleteObject)(nil),                  // 203: keysteward.fsm.v1.DeleteObject
+	(*ActOnCloud)(nil),                    // 204: keysteward.fsm.v1.ActOnCloud
+	(*InstallCloudKey)(nil),               // 205: keysteward.fsm.v1.InstallCloudKey
+	(*RequestCertificates)(nil),           // 206: keysteward.fsm.v1.RequestCertificates
+	(*CertificateRequest)(nil),            // 207: keysteward.fsm.v1.CertificateRequest
+	(*ObserveCertificates)(nil),           // 208: keysteward.fsm.v1.ObserveCertificates
+	(*CertificateObservation)(nil),        // 209: keysteward.fsm.v1.CertificateObservation
+	(*IdentifyCluster)(nil),               // 210: keysteward.fsm.v1.IdentifyCluster
+	(*DiscloseKubeconfig)(nil),            // 211: keysteward.fsm.v1.DiscloseKubeconfig
+	(*PQKey)(nil),                         // 212: keysteward.fsm.v1.PQKey
+	(*PQAccount)(nil),                     // 213: keysteward.fsm.v1.PQAccount
+	(*LeafRange)(nil),                     // 214: keysteward.fsm.v1.LeafRange
+	(*PQTrees)(nil),                       // 215: keysteward.fsm.v1.PQTrees
+	(*PQRequest)(nil),                     // 216: keysteward.fsm.v1.PQRequest
+	(*PQValidator)(nil),                   // 217: keysteward.fsm.v1.PQValidator
+	(*IssuedPQRequest)(nil),               // 218: keysteward.fsm.v1.IssuedPQRequest
+	(*SentPQRequest)(nil),                 // 219: keysteward.fsm.v1.SentPQRequest
+	(*PQTarget)(nil),                      // 220: keysteward.fsm.v1.PQTarget
+	(*PQChain)(nil),                       // 221: keysteward.fsm.v1.PQChain
+	(*AssignPQKeys)(nil),                  // 222: keysteward.fsm.v1.AssignPQKeys
+	(*ImportPQKey)(nil),                   // 223: keysteward.fsm.v1.ImportPQKey
+	(*StorePQTrees)(nil),                  // 224: keysteward.fsm.v1.StorePQTrees
+	(*IssuePQRequests)(nil),               // 225: keysteward.fsm.v1.IssuePQRequests
+	(*PQOrder)(nil),                       // 226: keysteward.fsm.v1.PQOrder
+	(*ObservePQRequests)(nil),             // 227: keysteward.fsm.v1.ObservePQRequests
+	(*AllowExits_Exit)(nil),               // 228: keysteward.fsm.v1.AllowExits.Exit
+	(*ObserveActivity_Finding)(nil),       // 229: keysteward.fsm.v1.ObserveActivity.Finding
+	nil,                                   // 230: keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
+	nil,                                   // 231: keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	nil,                                   // 232: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	nil,                                   // 233: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	nil,                                   // 234: keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
+	nil,                                   // 235: keysteward.fsm.v1.CloudSettings.LabelsEntry
+	nil,                                   // 236: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	nil,                                   // 237: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	nil,                                   // 238: keysteward.fsm.v1.CloudSettings.AnnotationsEntry
+	nil,                                   // 239: keysteward.fsm.v1.Identities.UsersEntry
+	nil,                                   // 240: keysteward.fsm.v1.ClusterQuota.HardEntry
+	(*descriptorpb.FieldOptions)(nil),     // 241: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 242: google.protobuf.EnumValueOptions
 }
 var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
-	26,  // 0: keysteward.fsm.v1.Batch.commands:type_name -> keysteward.fsm.v1.Command
-	50,  // 1: keysteward.fsm.v1.Command.caller:type_name -> keysteward.fsm.v1.Caller
-	56,  // 2: keysteward.fsm.v1.Command.begin_session:type_name -> keysteward.fsm.v1.BeginSession
-	57,  // 3: keysteward.fsm.v1.Command.tick:type_name -> keysteward.fsm.v1.Tick
-	58,  // 4: keysteward.fsm.v1.Command.set_member:type_name -> keysteward.fsm.v1.SetMember
-	59,  // 5: keysteward.fsm.v1.Command.remove_member:type_name -> keysteward.fsm.v1.RemoveMember
-	60,  // 6: keysteward.fsm.v1.Command.install_keyring:type_name -> keysteward.fsm.v1.InstallKeyring
-	64,  // 7: keysteward.fsm.v1.Command.install_seed:type_name -> keysteward.fsm.v1.InstallSeed
-	65,  // 8: keysteward.fsm.v1.Command.allocate:type_name -> keysteward.fsm.v1.Allocate
-	66,  // 9: keysteward.fsm.v1.Command.release:type_name -> keysteward.fsm.v1.Release
-	70,  // 10: keysteward.fsm.v1.Command.generate_keys:type_name -> keysteward.fsm.v1.GenerateKeys
-	71,  // 11: keysteward.fsm.v1.Command.open_account:type_name -> keysteward.fsm.v1.OpenAccount
-	72,  // 12: keysteward.fsm.v1.Command.sign_deposits:type_name -> keysteward.fsm.v1.SignDeposits
-	74,  // 13: keysteward.fsm.v1.Command.observe_deposits:type_name -> keysteward.fsm.v1.ObserveDeposits
-	76,  // 14: keysteward.fsm.v1.Command.set_deposit_status:type_name -> keysteward.fsm.v1.SetDepositStatus
-	78,  // 15: keysteward.fsm.v1.Command.stop_account:type_name -> keysteward.fsm.v1.StopAccount
-	79,  // 16: keysteward.fsm.v1.Command.resume_deposits:type_name -> keysteward.fsm.v1.ResumeDeposits
-	80,  // 17: keysteward.fsm.v1.Command.advance_nonce:type_name -> keysteward.fsm.v1.AdvanceNonce
-	81,  // 18: keysteward.fsm.v1.Command.replace_deposit:type_name -> keysteward.fsm.v1.ReplaceDeposit
-	77,  // 19: keysteward.fsm.v1.Command.set_spare_keys:type_name -> keysteward.fsm.v1.SetSpareKeys
-	97,  // 20: keysteward.fsm.v1.Command.retire_keys:type_name -> keysteward.fsm.v1.RetireKeys
-	100, // 21: keysteward.fsm.v1.Command.adopt_keys:type_name -> keysteward.fsm.v1.AdoptKeys
-	108, // 22: keysteward.fsm.v1.Command.see_final:type_name -> keysteward.fsm.v1.SeeFinal
-	82,  // 23: keysteward.fsm.v1.Command.import_keys:type_name -> keysteward.fsm.v1.ImportKeys
-	84,  // 24: keysteward.fsm.v1.Command.confirm_stopped:type_name -> keysteward.fsm.v1.ConfirmStopped
-	98,  // 25: keysteward.fsm.v1.Command.observe_validators:type_name -> keysteward.fsm.v1.ObserveValidators
-	61,  // 26: keysteward.fsm.v1.Command.update_keyring:type_name -> keysteward.fsm.v1.UpdateKeyring
-	62,  // 27: keysteward.fsm.v1.Command.reseal:type_name -> keysteward.fsm.v1.Reseal
-	51,  // 28: keysteward.fsm.v1.Command.create_token:type_name -> keysteward.fsm.v1.CreateToken
-	52,  // 29: keysteward.fsm.v1.Command.revoke_token:type_name -> keysteward.fsm.v1.RevokeToken
-	53,  // 30: keysteward.fsm.v1.Command.extend_tokens:type_name -> keysteward.fsm.v1.ExtendTokens
-	188, // 31: keysteward.fsm.v1.Command.set_suspension:type_name -> keysteward.fsm.v1.SetSuspension
-	201, // 32: keysteward.fsm.v1.Command.put_object:type_name -> keysteward.fsm.v1.PutObject
-	202, // 33: keysteward.fsm.v1.Command.delete_object:type_name -> keysteward.fsm.v1.DeleteObject
-	203, // 34: keysteward.fsm.v1.Command.act_on_cloud:type_name -> keysteward.fsm.v1.ActOnCloud
-	204, // 35: keysteward.fsm.v1.Command.install_cloud_key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	205, // 36: keysteward.fsm.v1.Command.request_certificates:type_name -> keysteward.fsm.v1.RequestCertificates
-	207, // 37: keysteward.fsm.v1.Command.observe_certificates:type_name -> keysteward.fsm.v1.ObserveCertificates
-	210, // 38: keysteward.fsm.v1.Command.disclose_kubeconfig:type_name -> keysteward.fsm.v1.DiscloseKubeconfig
-	209, // 39: keysteward.fsm.v1.Command.identify_cluster:type_name -> keysteward.fsm.v1.IdentifyCluster
-	67,  // 40: keysteward.fsm.v1.Command.observe_pods:type_name -> keysteward.fsm.v1.ObservePods
-	69,  // 41: keysteward.fsm.v1.Command.renew_lease:type_name -> keysteward.fsm.v1.RenewLease
-	47,  // 42: keysteward.fsm.v1.Command.raise_feature_level:type_name -> keysteward.fsm.v1.RaiseFeatureLevel
-	48,  // 43: keysteward.fsm.v1.Command.checkpoint:type_name -> keysteward.fsm.v1.Checkpoint
-	41,  // 44: keysteward.fsm.v1.Command.set_network:type_name -> keysteward.fsm.v1.SetNetwork
-	40,  // 45: keysteward.fsm.v1.Command.observe_genesis:type_name -> keysteward.fsm.v1.ObserveGenesis
-	103, // 46: keysteward.fsm.v1.Command.stage_restore:type_name -> keysteward.fsm.v1.StageRestore
-	105, // 47: keysteward.fsm.v1.Command.finish_restore:type_name -> keysteward.fsm.v1.FinishRestore
-	104, // 48: keysteward.fsm.v1.Command.abandon_restore:type_name -> keysteward.fsm.v1.AbandonRestore
-	106, // 49: keysteward.fsm.v1.Command.confirm_restore:type_name -> keysteward.fsm.v1.ConfirmRestore
-	107, // 50: keysteward.fsm.v1.Command.settle_account:type_name -> keysteward.fsm.v1.SettleAccount
-	54,  // 51: keysteward.fsm.v1.Command.confirm_token:type_name -> keysteward.fsm.v1.ConfirmToken
-	55,  // 52: keysteward.fsm.v1.Command.record_act:type_name -> keysteward.fsm.v1.RecordAct
-	37,  // 53: keysteward.fsm.v1.Command.allocate_to_signer:type_name -> keysteward.fsm.v1.AllocateToSigner
-	38,  // 54: keysteward.fsm.v1.Command.decide_signatures:type_name -> keysteward.fsm.v1.DecideSignatures
-	46,  // 55: keysteward.fsm.v1.Command.import_history:type_name -> keysteward.fsm.v1.ImportHistory
-	44,  // 56: keysteward.fsm.v1.Command.confirm_chain:type_name -> keysteward.fsm.v1.ConfirmChain
-	45,  // 57: keysteward.fsm.v1.Command.observe_justified:type_name -> keysteward.fsm.v1.ObserveJustified
-	88,  // 58: keysteward.fsm.v1.Command.pause_signing:type_name -> keysteward.fsm.v1.PauseSigning
-	89,  // 59: keysteward.fsm.v1.Command.resume_signing:type_name -> keysteward.fsm.v1.ResumeSigning
-	85,  // 60: keysteward.fsm.v1.Command.observe_activity:type_name -> keysteward.fsm.v1.ObserveActivity
-	92,  // 61: keysteward.fsm.v1.Command.export_keys:type_name -> keysteward.fsm.v1.ExportKeys
-	90,  // 62: keysteward.fsm.v1.Command.observe_imports:type_name -> keysteward.fsm.v1.ObserveImports
-	91,  // 63: keysteward.fsm.v1.Command.waive_deposit:type_name -> keysteward.fsm.v1.WaiveDeposit
-	93,  // 64: keysteward.fsm.v1.Command.erase_keys:type_name -> keysteward.fsm.v1.EraseKeys
-	96,  // 65: keysteward.fsm.v1.Command.unretire_key:type_name -> keysteward.fsm.v1.UnretireKey
-	167, // 66: keysteward.fsm.v1.Command.plan_stake_change:type_name -> keysteward.fsm.v1.PlanStakeChange
-	168, // 67: keysteward.fsm.v1.Command.sign_stake_change:type_name -> keysteward.fsm.v1.SignStakeChange
-	169, // 68: keysteward.fsm.v1.Command.finish_stake_change:type_name -> keysteward.fsm.v1.FinishStakeChange
-	102, // 69: keysteward.fsm.v1.Command.adopt_more_keys:type_name -> keysteward.fsm.v1.AdoptMoreKeys
-	177, // 70: keysteward.fsm.v1.Command.observe_cluster:type_name -> keysteward.fsm.v1.ObserveCluster
-	29,  // 71: keysteward.fsm.v1.Command.put_pool:type_name -> keysteward.fsm.v1.PutPool
-	30,  // 72: keysteward.fsm.v1.Command.delete_pool:type_name -> keysteward.fsm.v1.DeletePool
-	31,  // 73: keysteward.fsm.v1.Command.move_keys:type_name -> keysteward.fsm.v1.MoveKeys
-	32,  // 74: keysteward.fsm.v1.Command.offer_keys:type_name -> keysteward.fsm.v1.OfferKeys
-	33,  // 75: keysteward.fsm.v1.Command.register_offers:type_name -> keysteward.fsm.v1.RegisterOffers
-	34,  // 76: keysteward.fsm.v1.Command.observe_offers:type_name -> keysteward.fsm.v1.ObserveOffers
-	35,  // 77: keysteward.fsm.v1.Command.approve_deposit:type_name -> keysteward.fsm.v1.ApproveDeposit
-	36,  // 78: keysteward.fsm.v1.Command.set_pool_pod:type_name -> keysteward.fsm.v1.SetPoolPod
-	27,  // 79: keysteward.fsm.v1.Command.allow_exits:type_name -> keysteward.fsm.v1.AllowExits
-	28,  // 80: keysteward.fsm.v1.Command.drop_rejected_exit:type_name -> keysteward.fsm.v1.DropRejectedExit
-	132, // 81: keysteward.fsm.v1.Command.allow_replacements:type_name -> keysteward.fsm.v1.AllowReplacements
-	119, // 82: keysteward.fsm.v1.Command.clear_lost_keys:type_name -> keysteward.fsm.v1.ClearLostKeys
-	221, // 83: keysteward.fsm.v1.Command.assign_p_q_keys:type_name -> keysteward.fsm.v1.AssignPQKeys
-	222, // 84: keysteward.fsm.v1.Command.import_p_q_key:type_name -> keysteward.fsm.v1.ImportPQKey
-	223, // 85: keysteward.fsm.v1.Command.store_p_q_trees:type_name -> keysteward.fsm.v1.StorePQTrees
-	224, // 86: keysteward.fsm.v1.Command.issue_p_q_requests:type_name -> keysteward.fsm.v1.IssuePQRequests
-	226, // 87: keysteward.fsm.v1.Command.observe_p_q_requests:type_name -> keysteward.fsm.v1.ObservePQRequests
-	227, // 88: keysteward.fsm.v1.AllowExits.exits:type_name -> keysteward.fsm.v1.AllowExits.Exit
-	123, // 89: keysteward.fsm.v1.PutPool.settings:type_name -> keysteward.fsm.v1.PoolSettings
-	101, // 90: keysteward.fsm.v1.RegisterOffers.keys:type_name -> keysteward.fsm.v1.FoundKey
-	101, // 91: keysteward.fsm.v1.ObserveOffers.found:type_name -> keysteward.fsm.v1.FoundKey
-	128, // 92: keysteward.fsm.v1.SetPoolPod.pod:type_name -> keysteward.fsm.v1.PoolPod
-	144, // 93: keysteward.fsm.v1.AllocateToSigner.pod:type_name -> keysteward.fsm.v1.Pod
-	42,  // 94: keysteward.fsm.v1.DecideSignatures.requests:type_name -> keysteward.fsm.v1.SigningRequest
-	39,  // 95: keysteward.fsm.v1.SetNetwork.network:type_name -> keysteward.fsm.v1.Network
-	151, // 96: keysteward.fsm.v1.SigningRequest.block:type_name -> keysteward.fsm.v1.SignedBlock
-	152, // 97: keysteward.fsm.v1.SigningRequest.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
-	43,  // 98: keysteward.fsm.v1.SigningRequest.signers:type_name -> keysteward.fsm.v1.KeysOfPod
-	144, // 99: keysteward.fsm.v1.KeysOfPod.pod:type_name -> keysteward.fsm.v1.Pod
-	149, // 100: keysteward.fsm.v1.ImportHistory.histories:type_name -> keysteward.fsm.v1.SigningHistory
-	49,  // 101: keysteward.fsm.v1.Checkpoint.confirmed:type_name -> keysteward.fsm.v1.Mark
-	143, // 102: keysteward.fsm.v1.CreateToken.token:type_name -> keysteward.fsm.v1.Token
-	140, // 103: keysteward.fsm.v1.SetMember.member:type_name -> keysteward.fsm.v1.Member
-	11,  // 104: keysteward.fsm.v1.UpdateKeyring.change:type_name -> keysteward.fsm.v1.UpdateKeyring.Change
-	63,  // 105: keysteward.fsm.v1.Reseal.records:type_name -> keysteward.fsm.v1.Resealed
-	144, // 106: keysteward.fsm.v1.Allocate.pod:type_name -> keysteward.fsm.v1.Pod
-	147, // 107: keysteward.fsm.v1.Release.proof:type_name -> keysteward.fsm.v1.Proof
-	68,  // 108: keysteward.fsm.v1.ObservePods.pods:type_name -> keysteward.fsm.v1.PodObservation
-	12,  // 109: keysteward.fsm.v1.PodObservation.kind:type_name -> keysteward.fsm.v1.PodObservation.Kind
-	144, // 110: keysteward.fsm.v1.PodObservation.pod:type_name -> keysteward.fsm.v1.Pod
-	147, // 111: keysteward.fsm.v1.PodObservation.proof:type_name -> keysteward.fsm.v1.Proof
-	144, // 112: keysteward.fsm.v1.RenewLease.pod:type_name -> keysteward.fsm.v1.Pod
-	158, // 113: keysteward.fsm.v1.OpenAccount.account:type_name -> keysteward.fsm.v1.Account
-	73,  // 114: keysteward.fsm.v1.SignDeposits.deposits:type_name -> keysteward.fsm.v1.SignedDeposit
-	156, // 115: keysteward.fsm.v1.SignedDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
-	75,  // 116: keysteward.fsm.v1.ObserveDeposits.observations:type_name -> keysteward.fsm.v1.Observation
-	13,  // 117: keysteward.fsm.v1.Observation.kind:type_name -> keysteward.fsm.v1.Observation.Kind
-	162, // 118: keysteward.fsm.v1.SetDepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	160, // 119: keysteward.fsm.v1.StopAccount.stop:type_name -> keysteward.fsm.v1.Stop
-	156, // 120: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
-	83,  // 121: keysteward.fsm.v1.ImportKeys.keys:type_name -> keysteward.fsm.v1.ImportedKey
-	147, // 122: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
-	228, // 123: keysteward.fsm.v1.ObserveActivity.active:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
-	228, // 124: keysteward.fsm.v1.ObserveActivity.quiet:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
-	14,  // 125: keysteward.fsm.v1.PauseTarget.scope:type_name -> keysteward.fsm.v1.PauseTarget.Scope
-	86,  // 126: keysteward.fsm.v1.Pause.target:type_name -> keysteward.fsm.v1.PauseTarget
-	15,  // 127: keysteward.fsm.v1.Pause.cause:type_name -> keysteward.fsm.v1.Pause.Cause
-	16,  // 128: keysteward.fsm.v1.Pause.block:type_name -> keysteward.fsm.v1.Pause.Block
-	144, // 129: keysteward.fsm.v1.Pause.pods:type_name -> keysteward.fsm.v1.Pod
-	86,  // 130: keysteward.fsm.v1.PauseSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
-	86,  // 131: keysteward.fsm.v1.ResumeSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
-	99,  // 132: keysteward.fsm.v1.ObserveValidators.validators:type_name -> keysteward.fsm.v1.Validator
-	137, // 133: keysteward.fsm.v1.AdoptKeys.search:type_name -> keysteward.fsm.v1.SeedSearch
-	101, // 134: keysteward.fsm.v1.AdoptKeys.found:type_name -> keysteward.fsm.v1.FoundKey
-	139, // 135: keysteward.fsm.v1.FoundKey.stake:type_name -> keysteward.fsm.v1.Stake
-	101, // 136: keysteward.fsm.v1.AdoptMoreKeys.found:type_name -> keysteward.fsm.v1.FoundKey
-	147, // 137: keysteward.fsm.v1.ConfirmRestore.proof:type_name -> keysteward.fsm.v1.Proof
-	138, // 138: keysteward.fsm.v1.SeeFinal.block:type_name -> keysteward.fsm.v1.FinalBlock
-	110, // 139: keysteward.fsm.v1.Record.header:type_name -> keysteward.fsm.v1.Header
-	112, // 140: keysteward.fsm.v1.Record.meta:type_name -> keysteward.fsm.v1.Meta
-	140, // 141: keysteward.fsm.v1.Record.member:type_name -> keysteward.fsm.v1.Member
-	142, // 142: keysteward.fsm.v1.Record.secret:type_name -> keysteward.fsm.v1.Secret
-	145, // 143: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
-	146, // 144: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
-	148, // 145: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
-	155, // 146: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
-	158, // 147: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
-	161, // 148: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
-	163, // 149: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
-	111, // 150: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
-	143, // 151: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
-	186, // 152: keysteward.fsm.v1.Record.suspension:type_name -> keysteward.fsm.v1.Suspension
-	187, // 153: keysteward.fsm.v1.Record.person_mark:type_name -> keysteward.fsm.v1.PersonMark
-	171, // 154: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
-	200, // 155: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
-	134, // 156: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
-	149, // 157: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
-	153, // 158: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
-	154, // 159: keysteward.fsm.v1.Record.remote_pod:type_name -> keysteward.fsm.v1.RemotePod
-	87,  // 160: keysteward.fsm.v1.Record.pause:type_name -> keysteward.fsm.v1.Pause
-	164, // 161: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
-	114, // 162: keysteward.fsm.v1.Record.pool:type_name -> keysteward.fsm.v1.Pool
-	126, // 163: keysteward.fsm.v1.Record.deposit_terms:type_name -> keysteward.fsm.v1.DepositTerms
-	127, // 164: keysteward.fsm.v1.Record.offer:type_name -> keysteward.fsm.v1.Offer
-	128, // 165: keysteward.fsm.v1.Record.pool_pod:type_name -> keysteward.fsm.v1.PoolPod
-	116, // 166: keysteward.fsm.v1.Record.last_move:type_name -> keysteward.fsm.v1.LastMove
-	120, // 167: keysteward.fsm.v1.Record.counted_exit:type_name -> keysteward.fsm.v1.CountedExit
-	121, // 168: keysteward.fsm.v1.Record.submitted_exit:type_name -> keysteward.fsm.v1.SubmittedExit
-	122, // 169: keysteward.fsm.v1.Record.observed_credentials:type_name -> keysteward.fsm.v1.ObservedCredentials
-	94,  // 170: keysteward.fsm.v1.Record.erasure:type_name -> keysteward.fsm.v1.Erasure
-	95,  // 171: keysteward.fsm.v1.Record.undone_import:type_name -> keysteward.fsm.v1.UndoneImport
-	117, // 172: keysteward.fsm.v1.Record.lost_keys:type_name -> keysteward.fsm.v1.LostKeys
-	118, // 173: keysteward.fsm.v1.Record.return_window:type_name -> keysteward.fsm.v1.ReturnWindow
-	211, // 174: keysteward.fsm.v1.Record.pq_key:type_name -> keysteward.fsm.v1.PQKey
-	216, // 175: keysteward.fsm.v1.Record.pq_validator:type_name -> keysteward.fsm.v1.PQValidator
-	220, // 176: keysteward.fsm.v1.Record.pq_chain:type_name -> keysteward.fsm.v1.PQChain
-	137, // 177: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
-	138, // 178: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
-	39,  // 179: keysteward.fsm.v1.Meta.network:type_name -> keysteward.fsm.v1.Network
-	135, // 180: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
-	49,  // 181: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
-	129, // 182: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
-	133, // 183: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
-	113, // 184: keysteward.fsm.v1.Meta.offers:type_name -> keysteward.fsm.v1.Offers
-	123, // 185: keysteward.fsm.v1.Pool.settings:type_name -> keysteward.fsm.v1.PoolSettings
-	115, // 186: keysteward.fsm.v1.Pool.disputed:type_name -> keysteward.fsm.v1.DisputedPool
-	123, // 187: keysteward.fsm.v1.DisputedPool.backup:type_name -> keysteward.fsm.v1.PoolSettings
-	123, // 188: keysteward.fsm.v1.DisputedPool.discarded:type_name -> keysteward.fsm.v1.PoolSettings
-	144, // 189: keysteward.fsm.v1.LostKeys.pod:type_name -> keysteward.fsm.v1.Pod
-	144, // 190: keysteward.fsm.v1.ReturnWindow.pod:type_name -> keysteward.fsm.v1.Pod
-	124, // 191: keysteward.fsm.v1.PoolSettings.bidding:type_name -> keysteward.fsm.v1.Bidding
-	125, // 192: keysteward.fsm.v1.Bidding.builders:type_name -> keysteward.fsm.v1.Builder
-	144, // 193: keysteward.fsm.v1.PoolPod.pod:type_name -> keysteward.fsm.v1.Pod
-	17,  // 194: keysteward.fsm.v1.PoolPod.state:type_name -> keysteward.fsm.v1.PoolPod.State
-	18,  // 195: keysteward.fsm.v1.PoolPod.work:type_name -> keysteward.fsm.v1.PoolPod.Work
-	131, // 196: keysteward.fsm.v1.Restore.gaps:type_name -> keysteward.fsm.v1.IndexRange
-	130, // 197: keysteward.fsm.v1.Restore.dropped_choices:type_name -> keysteward.fsm.v1.Choice
-	136, // 198: keysteward.fsm.v1.SealState.versions:type_name -> keysteward.fsm.v1.DataKeyUse
-	141, // 199: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
+	27,  // 0: keysteward.fsm.v1.Batch.commands:type_name -> keysteward.fsm.v1.Command
+	51,  // 1: keysteward.fsm.v1.Command.caller:type_name -> keysteward.fsm.v1.Caller
+	57,  // 2: keysteward.fsm.v1.Command.begin_session:type_name -> keysteward.fsm.v1.BeginSession
+	58,  // 3: keysteward.fsm.v1.Command.tick:type_name -> keysteward.fsm.v1.Tick
+	59,  // 4: keysteward.fsm.v1.Command.set_member:type_name -> keysteward.fsm.v1.SetMember
+	60,  // 5: keysteward.fsm.v1.Command.remove_member:type_name -> keysteward.fsm.v1.RemoveMember
+	61,  // 6: keysteward.fsm.v1.Command.install_keyring:type_name -> keysteward.fsm.v1.InstallKeyring
+	65,  // 7: keysteward.fsm.v1.Command.install_seed:type_name -> keysteward.fsm.v1.InstallSeed
+	66,  // 8: keysteward.fsm.v1.Command.allocate:type_name -> keysteward.fsm.v1.Allocate
+	67,  // 9: keysteward.fsm.v1.Command.release:type_name -> keysteward.fsm.v1.Release
+	71,  // 10: keysteward.fsm.v1.Command.generate_keys:type_name -> keysteward.fsm.v1.GenerateKeys
+	72,  // 11: keysteward.fsm.v1.Command.open_account:type_name -> keysteward.fsm.v1.OpenAccount
+	73,  // 12: keysteward.fsm.v1.Command.sign_deposits:type_name -> keysteward.fsm.v1.SignDeposits
+	75,  // 13: keysteward.fsm.v1.Command.observe_deposits:type_name -> keysteward.fsm.v1.ObserveDeposits
+	77,  // 14: keysteward.fsm.v1.Command.set_deposit_status:type_name -> keysteward.fsm.v1.SetDepositStatus
+	79,  // 15: keysteward.fsm.v1.Command.stop_account:type_name -> keysteward.fsm.v1.StopAccount
+	80,  // 16: keysteward.fsm.v1.Command.resume_deposits:type_name -> keysteward.fsm.v1.ResumeDeposits
+	81,  // 17: keysteward.fsm.v1.Command.advance_nonce:type_name -> keysteward.fsm.v1.AdvanceNonce
+	82,  // 18: keysteward.fsm.v1.Command.replace_deposit:type_name -> keysteward.fsm.v1.ReplaceDeposit
+	78,  // 19: keysteward.fsm.v1.Command.set_spare_keys:type_name -> keysteward.fsm.v1.SetSpareKeys
+	98,  // 20: keysteward.fsm.v1.Command.retire_keys:type_name -> keysteward.fsm.v1.RetireKeys
+	101, // 21: keysteward.fsm.v1.Command.adopt_keys:type_name -> keysteward.fsm.v1.AdoptKeys
+	109, // 22: keysteward.fsm.v1.Command.see_final:type_name -> keysteward.fsm.v1.SeeFinal
+	83,  // 23: keysteward.fsm.v1.Command.import_keys:type_name -> keysteward.fsm.v1.ImportKeys
+	85,  // 24: keysteward.fsm.v1.Command.confirm_stopped:type_name -> keysteward.fsm.v1.ConfirmStopped
+	99,  // 25: keysteward.fsm.v1.Command.observe_validators:type_name -> keysteward.fsm.v1.ObserveValidators
+	62,  // 26: keysteward.fsm.v1.Command.update_keyring:type_name -> keysteward.fsm.v1.UpdateKeyring
+	63,  // 27: keysteward.fsm.v1.Command.reseal:type_name -> keysteward.fsm.v1.Reseal
+	52,  // 28: keysteward.fsm.v1.Command.create_token:type_name -> keysteward.fsm.v1.CreateToken
+	53,  // 29: keysteward.fsm.v1.Command.revoke_token:type_name -> keysteward.fsm.v1.RevokeToken
+	54,  // 30: keysteward.fsm.v1.Command.extend_tokens:type_name -> keysteward.fsm.v1.ExtendTokens
+	189, // 31: keysteward.fsm.v1.Command.set_suspension:type_name -> keysteward.fsm.v1.SetSuspension
+	202, // 32: keysteward.fsm.v1.Command.put_object:type_name -> keysteward.fsm.v1.PutObject
+	203, // 33: keysteward.fsm.v1.Command.delete_object:type_name -> keysteward.fsm.v1.DeleteObject
+	204, // 34: keysteward.fsm.v1.Command.act_on_cloud:type_name -> keysteward.fsm.v1.ActOnCloud
+	205, // 35: keysteward.fsm.v1.Command.install_cloud_key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	206, // 36: keysteward.fsm.v1.Command.request_certificates:type_name -> keysteward.fsm.v1.RequestCertificates
+	208, // 37: keysteward.fsm.v1.Command.observe_certificates:type_name -> keysteward.fsm.v1.ObserveCertificates
+	211, // 38: keysteward.fsm.v1.Command.disclose_kubeconfig:type_name -> keysteward.fsm.v1.DiscloseKubeconfig
+	210, // 39: keysteward.fsm.v1.Command.identify_cluster:type_name -> keysteward.fsm.v1.IdentifyCluster
+	68,  // 40: keysteward.fsm.v1.Command.observe_pods:type_name -> keysteward.fsm.v1.ObservePods
+	70,  // 41: keysteward.fsm.v1.Command.renew_lease:type_name -> keysteward.fsm.v1.RenewLease
+	48,  // 42: keysteward.fsm.v1.Command.raise_feature_level:type_name -> keysteward.fsm.v1.RaiseFeatureLevel
+	49,  // 43: keysteward.fsm.v1.Command.checkpoint:type_name -> keysteward.fsm.v1.Checkpoint
+	42,  // 44: keysteward.fsm.v1.Command.set_network:type_name -> keysteward.fsm.v1.SetNetwork
+	41,  // 45: keysteward.fsm.v1.Command.observe_genesis:type_name -> keysteward.fsm.v1.ObserveGenesis
+	104, // 46: keysteward.fsm.v1.Command.stage_restore:type_name -> keysteward.fsm.v1.StageRestore
+	106, // 47: keysteward.fsm.v1.Command.finish_restore:type_name -> keysteward.fsm.v1.FinishRestore
+	105, // 48: keysteward.fsm.v1.Command.abandon_restore:type_name -> keysteward.fsm.v1.AbandonRestore
+	107, // 49: keysteward.fsm.v1.Command.confirm_restore:type_name -> keysteward.fsm.v1.ConfirmRestore
+	108, // 50: keysteward.fsm.v1.Command.settle_account:type_name -> keysteward.fsm.v1.SettleAccount
+	55,  // 51: keysteward.fsm.v1.Command.confirm_token:type_name -> keysteward.fsm.v1.ConfirmToken
+	56,  // 52: keysteward.fsm.v1.Command.record_act:type_name -> keysteward.fsm.v1.RecordAct
+	38,  // 53: keysteward.fsm.v1.Command.allocate_to_signer:type_name -> keysteward.fsm.v1.AllocateToSigner
+	39,  // 54: keysteward.fsm.v1.Command.decide_signatures:type_name -> keysteward.fsm.v1.DecideSignatures
+	47,  // 55: keysteward.fsm.v1.Command.import_history:type_name -> keysteward.fsm.v1.ImportHistory
+	45,  // 56: keysteward.fsm.v1.Command.confirm_chain:type_name -> keysteward.fsm.v1.ConfirmChain
+	46,  // 57: keysteward.fsm.v1.Command.observe_justified:type_name -> keysteward.fsm.v1.ObserveJustified
+	89,  // 58: keysteward.fsm.v1.Command.pause_signing:type_name -> keysteward.fsm.v1.PauseSigning
+	90,  // 59: keysteward.fsm.v1.Command.resume_signing:type_name -> keysteward.fsm.v1.ResumeSigning
+	86,  // 60: keysteward.fsm.v1.Command.observe_activity:type_name -> keysteward.fsm.v1.ObserveActivity
+	93,  // 61: keysteward.fsm.v1.Command.export_keys:type_name -> keysteward.fsm.v1.ExportKeys
+	91,  // 62: keysteward.fsm.v1.Command.observe_imports:type_name -> keysteward.fsm.v1.ObserveImports
+	92,  // 63: keysteward.fsm.v1.Command.waive_deposit:type_name -> keysteward.fsm.v1.WaiveDeposit
+	94,  // 64: keysteward.fsm.v1.Command.erase_keys:type_name -> keysteward.fsm.v1.EraseKeys
+	97,  // 65: keysteward.fsm.v1.Command.unretire_key:type_name -> keysteward.fsm.v1.UnretireKey
+	168, // 66: keysteward.fsm.v1.Command.plan_stake_change:type_name -> keysteward.fsm.v1.PlanStakeChange
+	169, // 67: keysteward.fsm.v1.Command.sign_stake_change:type_name -> keysteward.fsm.v1.SignStakeChange
+	170, // 68: keysteward.fsm.v1.Command.finish_stake_change:type_name -> keysteward.fsm.v1.FinishStakeChange
+	103, // 69: keysteward.fsm.v1.Command.adopt_more_keys:type_name -> keysteward.fsm.v1.AdoptMoreKeys
+	178, // 70: keysteward.fsm.v1.Command.observe_cluster:type_name -> keysteward.fsm.v1.ObserveCluster
+	30,  // 71: keysteward.fsm.v1.Command.put_pool:type_name -> keysteward.fsm.v1.PutPool
+	31,  // 72: keysteward.fsm.v1.Command.delete_pool:type_name -> keysteward.fsm.v1.DeletePool
+	32,  // 73: keysteward.fsm.v1.Command.move_keys:type_name -> keysteward.fsm.v1.MoveKeys
+	33,  // 74: keysteward.fsm.v1.Command.offer_keys:type_name -> keysteward.fsm.v1.OfferKeys
+	34,  // 75: keysteward.fsm.v1.Command.register_offers:type_name -> keysteward.fsm.v1.RegisterOffers
+	35,  // 76: keysteward.fsm.v1.Command.observe_offers:type_name -> keysteward.fsm.v1.ObserveOffers
+	36,  // 77: keysteward.fsm.v1.Command.approve_deposit:type_name -> keysteward.fsm.v1.ApproveDeposit
+	37,  // 78: keysteward.fsm.v1.Command.set_pool_pod:type_name -> keysteward.fsm.v1.SetPoolPod
+	28,  // 79: keysteward.fsm.v1.Command.allow_exits:type_name -> keysteward.fsm.v1.AllowExits
+	29,  // 80: keysteward.fsm.v1.Command.drop_rejected_exit:type_name -> keysteward.fsm.v1.DropRejectedExit
+	133, // 81: keysteward.fsm.v1.Command.allow_replacements:type_name -> keysteward.fsm.v1.AllowReplacements
+	120, // 82: keysteward.fsm.v1.Command.clear_lost_keys:type_name -> keysteward.fsm.v1.ClearLostKeys
+	222, // 83: keysteward.fsm.v1.Command.assign_p_q_keys:type_name -> keysteward.fsm.v1.AssignPQKeys
+	223, // 84: keysteward.fsm.v1.Command.import_p_q_key:type_name -> keysteward.fsm.v1.ImportPQKey
+	224, // 85: keysteward.fsm.v1.Command.store_p_q_trees:type_name -> keysteward.fsm.v1.StorePQTrees
+	225, // 86: keysteward.fsm.v1.Command.issue_p_q_requests:type_name -> keysteward.fsm.v1.IssuePQRequests
+	227, // 87: keysteward.fsm.v1.Command.observe_p_q_requests:type_name -> keysteward.fsm.v1.ObservePQRequests
+	228, // 88: keysteward.fsm.v1.AllowExits.exits:type_name -> keysteward.fsm.v1.AllowExits.Exit
+	124, // 89: keysteward.fsm.v1.PutPool.settings:type_name -> keysteward.fsm.v1.PoolSettings
+	102, // 90: keysteward.fsm.v1.RegisterOffers.keys:type_name -> keysteward.fsm.v1.FoundKey
+	102, // 91: keysteward.fsm.v1.ObserveOffers.found:type_name -> keysteward.fsm.v1.FoundKey
+	129, // 92: keysteward.fsm.v1.SetPoolPod.pod:type_name -> keysteward.fsm.v1.PoolPod
+	145, // 93: keysteward.fsm.v1.AllocateToSigner.pod:type_name -> keysteward.fsm.v1.Pod
+	43,  // 94: keysteward.fsm.v1.DecideSignatures.requests:type_name -> keysteward.fsm.v1.SigningRequest
+	40,  // 95: keysteward.fsm.v1.SetNetwork.network:type_name -> keysteward.fsm.v1.Network
+	152, // 96: keysteward.fsm.v1.SigningRequest.block:type_name -> keysteward.fsm.v1.SignedBlock
+	153, // 97: keysteward.fsm.v1.SigningRequest.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
+	44,  // 98: keysteward.fsm.v1.SigningRequest.signers:type_name -> keysteward.fsm.v1.KeysOfPod
+	145, // 99: keysteward.fsm.v1.KeysOfPod.pod:type_name -> keysteward.fsm.v1.Pod
+	150, // 100: keysteward.fsm.v1.ImportHistory.histories:type_name -> keysteward.fsm.v1.SigningHistory
+	50,  // 101: keysteward.fsm.v1.Checkpoint.confirmed:type_name -> keysteward.fsm.v1.Mark
+	144, // 102: keysteward.fsm.v1.CreateToken.token:type_name -> keysteward.fsm.v1.Token
+	141, // 103: keysteward.fsm.v1.SetMember.member:type_name -> keysteward.fsm.v1.Member
+	12,  // 104: keysteward.fsm.v1.UpdateKeyring.change:type_name -> keysteward.fsm.v1.UpdateKeyring.Change
+	64,  // 105: keysteward.fsm.v1.Reseal.records:type_name -> keysteward.fsm.v1.Resealed
+	145, // 106: keysteward.fsm.v1.Allocate.pod:type_name -> keysteward.fsm.v1.Pod
+	148, // 107: keysteward.fsm.v1.Release.proof:type_name -> keysteward.fsm.v1.Proof
+	69,  // 108: keysteward.fsm.v1.ObservePods.pods:type_name -> keysteward.fsm.v1.PodObservation
+	13,  // 109: keysteward.fsm.v1.PodObservation.kind:type_name -> keysteward.fsm.v1.PodObservation.Kind
+	145, // 110: keysteward.fsm.v1.PodObservation.pod:type_name -> keysteward.fsm.v1.Pod
+	148, // 111: keysteward.fsm.v1.PodObservation.proof:type_name -> keysteward.fsm.v1.Proof
+	145, // 112: keysteward.fsm.v1.RenewLease.pod:type_name -> keysteward.fsm.v1.Pod
+	159, // 113: keysteward.fsm.v1.OpenAccount.account:type_name -> keysteward.fsm.v1.Account
+	74,  // 114: keysteward.fsm.v1.SignDeposits.deposits:type_name -> keysteward.fsm.v1.SignedDeposit
+	157, // 115: keysteward.fsm.v1.SignedDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
+	76,  // 116: keysteward.fsm.v1.ObserveDeposits.observations:type_name -> keysteward.fsm.v1.Observation
+	14,  // 117: keysteward.fsm.v1.Observation.kind:type_name -> keysteward.fsm.v1.Observation.Kind
+	163, // 118: keysteward.fsm.v1.SetDepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	161, // 119: keysteward.fsm.v1.StopAccount.stop:type_name -> keysteward.fsm.v1.Stop
+	157, // 120: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
+	84,  // 121: keysteward.fsm.v1.ImportKeys.keys:type_name -> keysteward.fsm.v1.ImportedKey
+	148, // 122: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
+	229, // 123: keysteward.fsm.v1.ObserveActivity.active:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
+	229, // 124: keysteward.fsm.v1.ObserveActivity.quiet:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
+	15,  // 125: keysteward.fsm.v1.PauseTarget.scope:type_name -> keysteward.fsm.v1.PauseTarget.Scope
+	87,  // 126: keysteward.fsm.v1.Pause.target:type_name -> keysteward.fsm.v1.PauseTarget
+	16,  // 127: keysteward.fsm.v1.Pause.cause:type_name -> keysteward.fsm.v1.Pause.Cause
+	17,  // 128: keysteward.fsm.v1.Pause.block:type_name -> keysteward.fsm.v1.Pause.Block
+	145, // 129: keysteward.fsm.v1.Pause.pods:type_name -> keysteward.fsm.v1.Pod
+	87,  // 130: keysteward.fsm.v1.PauseSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
+	87,  // 131: keysteward.fsm.v1.ResumeSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
+	100, // 132: keysteward.fsm.v1.ObserveValidators.validators:type_name -> keysteward.fsm.v1.Validator
+	138, // 133: keysteward.fsm.v1.AdoptKeys.search:type_name -> keysteward.fsm.v1.SeedSearch
+	102, // 134: keysteward.fsm.v1.AdoptKeys.found:type_name -> keysteward.fsm.v1.FoundKey
+	140, // 135: keysteward.fsm.v1.FoundKey.stake:type_name -> keysteward.fsm.v1.Stake
+	102, // 136: keysteward.fsm.v1.AdoptMoreKeys.found:type_name -> keysteward.fsm.v1.FoundKey
+	148, // 137: keysteward.fsm.v1.ConfirmRestore.proof:type_name -> keysteward.fsm.v1.Proof
+	139, // 138: keysteward.fsm.v1.SeeFinal.block:type_name -> keysteward.fsm.v1.FinalBlock
+	111, // 139: keysteward.fsm.v1.Record.header:type_name -> keysteward.fsm.v1.Header
+	113, // 140: keysteward.fsm.v1.Record.meta:type_name -> keysteward.fsm.v1.Meta
+	141, // 141: keysteward.fsm.v1.Record.member:type_name -> keysteward.fsm.v1.Member
+	143, // 142: keysteward.fsm.v1.Record.secret:type_name -> keysteward.fsm.v1.Secret
+	146, // 143: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
+	147, // 144: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
+	149, // 145: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
+	156, // 146: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
+	159, // 147: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
+	162, // 148: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
+	164, // 149: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
+	112, // 150: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
+	144, // 151: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
+	187, // 152: keysteward.fsm.v1.Record.suspension:type_name -> keysteward.fsm.v1.Suspension
+	188, // 153: keysteward.fsm.v1.Record.person_mark:type_name -> keysteward.fsm.v1.PersonMark
+	172, // 154: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
+	201, // 155: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
+	135, // 156: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
+	150, // 157: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
+	154, // 158: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
+	155, // 159: keysteward.fsm.v1.Record.remote_pod:type_name -> keysteward.fsm.v1.RemotePod
+	88,  // 160: keysteward.fsm.v1.Record.pause:type_name -> keysteward.fsm.v1.Pause
+	165, // 161: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
+	115, // 162: keysteward.fsm.v1.Record.pool:type_name -> keysteward.fsm.v1.Pool
+	127, // 163: keysteward.fsm.v1.Record.deposit_terms:type_name -> keysteward.fsm.v1.DepositTerms
+	128, // 164: keysteward.fsm.v1.Record.offer:type_name -> keysteward.fsm.v1.Offer
+	129, // 165: keysteward.fsm.v1.Record.pool_pod:type_name -> keysteward.fsm.v1.PoolPod
+	117, // 166: keysteward.fsm.v1.Record.last_move:type_name -> keysteward.fsm.v1.LastMove
+	121, // 167: keysteward.fsm.v1.Record.counted_exit:type_name -> keysteward.fsm.v1.CountedExit
+	122, // 168: keysteward.fsm.v1.Record.submitted_exit:type_name -> keysteward.fsm.v1.SubmittedExit
+	123, // 169: keysteward.fsm.v1.Record.observed_credentials:type_name -> keysteward.fsm.v1.ObservedCredentials
+	95,  // 170: keysteward.fsm.v1.Record.erasure:type_name -> keysteward.fsm.v1.Erasure
+	96,  // 171: keysteward.fsm.v1.Record.undone_import:type_name -> keysteward.fsm.v1.UndoneImport
+	118, // 172: keysteward.fsm.v1.Record.lost_keys:type_name -> keysteward.fsm.v1.LostKeys
+	119, // 173: keysteward.fsm.v1.Record.return_window:type_name -> keysteward.fsm.v1.ReturnWindow
+	212, // 174: keysteward.fsm.v1.Record.pq_key:type_name -> keysteward.fsm.v1.PQKey
+	217, // 175: keysteward.fsm.v1.Record.pq_validator:type_name -> keysteward.fsm.v1.PQValidator
+	221, // 176: keysteward.fsm.v1.Record.pq_chain:type_name -> keysteward.fsm.v1.PQChain
+	138, // 177: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
+	139, // 178: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
+	40,  // 179: keysteward.fsm.v1.Meta.network:type_name -> keysteward.fsm.v1.Network
+	136, // 180: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
+	50,  // 181: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
+	130, // 182: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
+	134, // 183: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
+	114, // 184: keysteward.fsm.v1.Meta.offers:type_name -> keysteward.fsm.v1.Offers
+	124, // 185: keysteward.fsm.v1.Pool.settings:type_name -> keysteward.fsm.v1.PoolSettings
+	116, // 186: keysteward.fsm.v1.Pool.disputed:type_name -> keysteward.fsm.v1.DisputedPool
+	124, // 187: keysteward.fsm.v1.DisputedPool.backup:type_name -> keysteward.fsm.v1.PoolSettings
+	124, // 188: keysteward.fsm.v1.DisputedPool.discarded:type_name -> keysteward.fsm.v1.PoolSettings
+	145, // 189: keysteward.fsm.v1.LostKeys.pod:type_name -> keysteward.fsm.v1.Pod
+	145, // 190: keysteward.fsm.v1.ReturnWindow.pod:type_name -> keysteward.fsm.v1.Pod
+	125, // 191: keysteward.fsm.v1.PoolSettings.bidding:type_name -> keysteward.fsm.v1.Bidding
+	126, // 192: keysteward.fsm.v1.Bidding.builders:type_name -> keysteward.fsm.v1.Builder
+	145, // 193: keysteward.fsm.v1.PoolPod.pod:type_name -> keysteward.fsm.v1.Pod
+	18,  // 194: keysteward.fsm.v1.PoolPod.state:type_name -> keysteward.fsm.v1.PoolPod.State
+	19,  // 195: keysteward.fsm.v1.PoolPod.work:type_name -> keysteward.fsm.v1.PoolPod.Work
+	132, // 196: keysteward.fsm.v1.Restore.gaps:type_name -> keysteward.fsm.v1.IndexRange
+	131, // 197: keysteward.fsm.v1.Restore.dropped_choices:type_name -> keysteward.fsm.v1.Choice
+	137, // 198: keysteward.fsm.v1.SealState.versions:type_name -> keysteward.fsm.v1.DataKeyUse
+	142, // 199: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
 	2,   // 200: keysteward.fsm.v1.Key.state:type_name -> keysteward.fsm.v1.KeyState
-	144, // 201: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
-	147, // 202: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
-	139, // 203: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
+	145, // 201: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
+	148, // 202: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
+	140, // 203: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
 	3,   // 204: keysteward.fsm.v1.Key.deposit_check:type_name -> keysteward.fsm.v1.DepositCheck
-	144, // 205: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
-	19,  // 206: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
-	20,  // 207: keysteward.fsm.v1.Proof.check:type_name -> keysteward.fsm.v1.Proof.Check
-	144, // 208: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
+	145, // 205: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
+	20,  // 206: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
+	21,  // 207: keysteward.fsm.v1.Proof.check:type_name -> keysteward.fsm.v1.Proof.Check
+	145, // 208: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
 	4,   // 209: keysteward.fsm.v1.Allocation.state:type_name -> keysteward.fsm.v1.AllocationState
-	147, // 210: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
-	151, // 211: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
-	152, // 212: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
-	150, // 213: keysteward.fsm.v1.SigningHistory.source_bound:type_name -> keysteward.fsm.v1.SourceBound
-	150, // 214: keysteward.fsm.v1.SigningHistory.outside_bound:type_name -> keysteward.fsm.v1.SourceBound
-	144, // 215: keysteward.fsm.v1.RemotePod.pod:type_name -> keysteward.fsm.v1.Pod
+	148, // 210: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
+	152, // 211: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
+	153, // 212: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
+	151, // 213: keysteward.fsm.v1.SigningHistory.source_bound:type_name -> keysteward.fsm.v1.SourceBound
+	151, // 214: keysteward.fsm.v1.SigningHistory.outside_bound:type_name -> keysteward.fsm.v1.SourceBound
+	145, // 215: keysteward.fsm.v1.RemotePod.pod:type_name -> keysteward.fsm.v1.Pod
 	5,   // 216: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
-	156, // 217: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
-	157, // 218: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
-	160, // 219: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
-	159, // 220: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
-	162, // 221: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	50,  // 222: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
-	166, // 223: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	21,  // 224: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
-	156, // 225: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
+	157, // 217: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
+	158, // 218: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
+	161, // 219: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
+	160, // 220: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
+	163, // 221: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	51,  // 222: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
+	167, // 223: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	22,  // 224: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
+	157, // 225: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
 	6,   // 226: keysteward.fsm.v1.StakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
-	165, // 227: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
-	22,  // 228: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
-	215, // 229: keysteward.fsm.v1.StakeOperation.pq_request:type_name -> keysteward.fsm.v1.PQRequest
-	166, // 230: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	165, // 231: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
-	156, // 232: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
-	21,  // 233: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
-	21,  // 234: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
+	166, // 227: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	23,  // 228: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
+	216, // 229: keysteward.fsm.v1.StakeOperation.pq_request:type_name -> keysteward.fsm.v1.PQRequest
+	167, // 230: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	166, // 231: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	157, // 232: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
+	22,  // 233: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
+	22,  // 234: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
 	6,   // 235: keysteward.fsm.v1.FinishStakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
-	172, // 236: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
-	173, // 237: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
-	175, // 238: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
-	178, // 239: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
-	193, // 240: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
-	194, // 241: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
-	195, // 242: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
-	196, // 243: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
-	189, // 244: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
-	197, // 245: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
-	198, // 246: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
-	199, // 247: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
-	170, // 248: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
-	170, // 249: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
-	174, // 250: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
-	170, // 251: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
-	176, // 252: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	173, // 236: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
+	174, // 237: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
+	176, // 238: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
+	179, // 239: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
+	194, // 240: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
+	195, // 241: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
+	196, // 242: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
+	197, // 243: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
+	190, // 244: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
+	198, // 245: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
+	199, // 246: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
+	200, // 247: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
+	171, // 248: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
+	171, // 249: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
+	175, // 250: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
+	171, // 251: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
+	177, // 252: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
 	7,   // 253: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	229, // 254: keysteward.fsm.v1.KubernetesCluster.kept_namespaces:type_name -> keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
-	176, // 255: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	230, // 254: keysteward.fsm.v1.KubernetesCluster.kept_namespaces:type_name -> keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
+	177, // 255: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
 	7,   // 256: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	170, // 257: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
-	230, // 258: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	190, // 259: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	231, // 260: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	232, // 261: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	233, // 262: keysteward.fsm.v1.LogicalCloud.annotations:type_name -> keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
-	184, // 263: keysteward.fsm.v1.LogicalCloud.identities:type_name -> keysteward.fsm.v1.Identities
+	171, // 257: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
+	231, // 258: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	191, // 259: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	232, // 260: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	233, // 261: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	234, // 262: keysteward.fsm.v1.LogicalCloud.annotations:type_name -> keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
+	185, // 263: keysteward.fsm.v1.LogicalCloud.identities:type_name -> keysteward.fsm.v1.Identities
 	8,   // 264: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
-	181, // 265: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
-	191, // 266: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
-	192, // 267: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
-	180, // 268: keysteward.fsm.v1.LogicalCloud.disputed:type_name -> keysteward.fsm.v1.DisputedCloud
-	179, // 269: keysteward.fsm.v1.LogicalCloud.namespace_grants:type_name -> keysteward.fsm.v1.NamespaceGrants
-	194, // 270: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
-	195, // 271: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
-	182, // 272: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
-	234, // 273: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
-	183, // 274: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
-	190, // 275: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	235, // 276: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	236, // 277: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	237, // 278: keysteward.fsm.v1.CloudSettings.annotations:type_name -> keysteward.fsm.v1.CloudSettings.AnnotationsEntry
-	185, // 279: keysteward.fsm.v1.CloudUser.identity:type_name -> keysteward.fsm.v1.Identity
-	238, // 280: keysteward.fsm.v1.Identities.users:type_name -> keysteward.fsm.v1.Identities.UsersEntry
-	191, // 281: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	170, // 282: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
-	170, // 283: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
-	170, // 284: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
-	239, // 285: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
-	170, // 286: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	170, // 287: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
-	170, // 288: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	170, // 289: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
+	182, // 265: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
+	192, // 266: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
+	193, // 267: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
+	181, // 268: keysteward.fsm.v1.LogicalCloud.disputed:type_name -> keysteward.fsm.v1.DisputedCloud
+	180, // 269: keysteward.fsm.v1.LogicalCloud.namespace_grants:type_name -> keysteward.fsm.v1.NamespaceGrants
+	195, // 270: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
+	196, // 271: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
+	183, // 272: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
+	235, // 273: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
+	184, // 274: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
+	191, // 275: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	236, // 276: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	237, // 277: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	238, // 278: keysteward.fsm.v1.CloudSettings.annotations:type_name -> keysteward.fsm.v1.CloudSettings.AnnotationsEntry
+	186, // 279: keysteward.fsm.v1.CloudUser.identity:type_name -> keysteward.fsm.v1.Identity
+	239, // 280: keysteward.fsm.v1.Identities.users:type_name -> keysteward.fsm.v1.Identities.UsersEntry
+	192, // 281: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	171, // 282: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
+	171, // 283: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
+	171, // 284: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
+	240, // 285: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
+	171, // 286: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	171, // 287: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
+	171, // 288: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	171, // 289: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
 	10,  // 290: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
-	171, // 291: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
-	9,   // 292: keysteward.fsm.v1.PutObject.namespace_choice:type_name -> keysteward.fsm.v1.NamespaceChoice
-	171, // 293: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
-	23,  // 294: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
-	204, // 295: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	9,   // 296: keysteward.fsm.v1.ActOnCloud.namespace_choice:type_name -> keysteward.fsm.v1.NamespaceChoice
-	191, // 297: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	206, // 298: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	206, // 299: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	208, // 300: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
-	24,  // 301: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
-	7,   // 302: keysteward.fsm.v1.IdentifyCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	212, // 303: keysteward.fsm.v1.PQKey.account:type_name -> keysteward.fsm.v1.PQAccount
-	213, // 304: keysteward.fsm.v1.PQKey.used_leaves:type_name -> keysteward.fsm.v1.LeafRange
-	214, // 305: keysteward.fsm.v1.PQKey.trees:type_name -> keysteward.fsm.v1.PQTrees
-	217, // 306: keysteward.fsm.v1.PQValidator.issued:type_name -> keysteward.fsm.v1.IssuedPQRequest
-	218, // 307: keysteward.fsm.v1.PQValidator.sent:type_name -> keysteward.fsm.v1.SentPQRequest
-	215, // 308: keysteward.fsm.v1.PQValidator.registered:type_name -> keysteward.fsm.v1.PQRequest
-	219, // 309: keysteward.fsm.v1.PQValidator.as_target:type_name -> keysteward.fsm.v1.PQTarget
-	215, // 310: keysteward.fsm.v1.IssuedPQRequest.request:type_name -> keysteward.fsm.v1.PQRequest
-	215, // 311: keysteward.fsm.v1.IssuedPQRequest.in_file:type_name -> keysteward.fsm.v1.PQRequest
-	215, // 312: keysteward.fsm.v1.IssuedPQRequest.replaced:type_name -> keysteward.fsm.v1.PQRequest
-	215, // 313: keysteward.fsm.v1.SentPQRequest.request:type_name -> keysteward.fsm.v1.PQRequest
-	211, // 314: keysteward.fsm.v1.AssignPQKeys.keys:type_name -> keysteward.fsm.v1.PQKey
-	211, // 315: keysteward.fsm.v1.ImportPQKey.key:type_name -> keysteward.fsm.v1.PQKey
-	214, // 316: keysteward.fsm.v1.StorePQTrees.trees:type_name -> keysteward.fsm.v1.PQTrees
-	225, // 317: keysteward.fsm.v1.IssuePQRequests.orders:type_name -> keysteward.fsm.v1.PQOrder
-	215, // 318: keysteward.fsm.v1.PQOrder.request:type_name -> keysteward.fsm.v1.PQRequest
-	216, // 319: keysteward.fsm.v1.ObservePQRequests.validators:type_name -> keysteward.fsm.v1.PQValidator
-	220, // 320: keysteward.fsm.v1.ObservePQRequests.chain:type_name -> keysteward.fsm.v1.PQChain
-	185, // 321: keysteward.fsm.v1.Identities.UsersEntry.value:type_name -> keysteward.fsm.v1.Identity
-	240, // 322: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
-	240, // 323: keysteward.fsm.v1.side:extendee -> google.protobuf.FieldOptions
-	240, // 324: keysteward.fsm.v1.payment:extendee -> google.protobuf.FieldOptions
-	241, // 325: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	0,   // 326: keysteward.fsm.v1.side:type_name -> keysteward.fsm.v1.Side
-	1,   // 327: keysteward.fsm.v1.payment:type_name -> keysteward.fsm.v1.Payment
-	328, // [328:328] is the sub-list for method output_type
-	328, // [328:328] is the sub-list for method input_type
-	326, // [326:328] is the sub-list for extension type_name
-	322, // [322:326] is the sub-list for extension extendee
-	0,   // [0:322] is the sub-list for field type_name
+	11,  // 291: keysteward.fsm.v1.Certificate.namespace_outcome:type_name -> keysteward.fsm.v1.NamespaceOutcome
+	172, // 292: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
+	9,   // 293: keysteward.fsm.v1.PutObject.namespace_choice:type_name -> keysteward.fsm.v1.NamespaceChoice
+	172, // 294: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
+	24,  // 295: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
+	205, // 296: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	9,   // 297: keysteward.fsm.v1.ActOnCloud.namespace_choice:type_name -> keysteward.fsm.v1.NamespaceChoice
+	192, // 298: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	207, // 299: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	207, // 300: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	209, // 301: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
+	25,  // 302: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
+	11,  // 303: keysteward.fsm.v1.CertificateObservation.namespace_outcome:type_name -> keysteward.fsm.v1.NamespaceOutcome
+	7,   // 304: keysteward.fsm.v1.IdentifyCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	213, // 305: keysteward.fsm.v1.PQKey.account:type_name -> keysteward.fsm.v1.PQAccount
+	214, // 306: keysteward.fsm.v1.PQKey.used_leaves:type_name -> keysteward.fsm.v1.LeafRange
+	215, // 307: keysteward.fsm.v1.PQKey.trees:type_name -> keysteward.fsm.v1.PQTrees
+	218, // 308: keysteward.fsm.v1.PQValidator.issued:type_name -> keysteward.fsm.v1.IssuedPQRequest
+	219, // 309: keysteward.fsm.v1.PQValidator.sent:type_name -> keysteward.fsm.v1.SentPQRequest
+	216, // 310: keysteward.fsm.v1.PQValidator.registered:type_name -> keysteward.fsm.v1.PQRequest
+	220, // 311: keysteward.fsm.v1.PQValidator.as_target:type_name -> keysteward.fsm.v1.PQTarget
+	216, // 312: keysteward.fsm.v1.IssuedPQRequest.request:type_name -> keysteward.fsm.v1.PQRequest
+	216, // 313: keysteward.fsm.v1.IssuedPQRequest.in_file:type_name -> keysteward.fsm.v1.PQRequest
+	216, // 314: keysteward.fsm.v1.IssuedPQRequest.replaced:type_name -> keysteward.fsm.v1.PQRequest
+	216, // 315: keysteward.fsm.v1.SentPQRequest.request:type_name -> keysteward.fsm.v1.PQRequest
+	212, // 316: keysteward.fsm.v1.AssignPQKeys.keys:type_name -> keysteward.fsm.v1.PQKey
+	212, // 317: keysteward.fsm.v1.ImportPQKey.key:type_name -> keysteward.fsm.v1.PQKey
+	215, // 318: keysteward.fsm.v1.StorePQTrees.trees:type_name -> keysteward.fsm.v1.PQTrees
+	226, // 319: keysteward.fsm.v1.IssuePQRequests.orders:type_name -> keysteward.fsm.v1.PQOrder
+	216, // 320: keysteward.fsm.v1.PQOrder.request:type_name -> keysteward.fsm.v1.PQRequest
+	217, // 321: keysteward.fsm.v1.ObservePQRequests.validators:type_name -> keysteward.fsm.v1.PQValidator
+	221, // 322: keysteward.fsm.v1.ObservePQRequests.chain:type_name -> keysteward.fsm.v1.PQChain
+	186, // 323: keysteward.fsm.v1.Identities.UsersEntry.value:type_name -> keysteward.fsm.v1.Identity
+	241, // 324: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
+	241, // 325: keysteward.fsm.v1.side:extendee -> google.protobuf.FieldOptions
+	241, // 326: keysteward.fsm.v1.payment:extendee -> google.protobuf.FieldOptions
+	242, // 327: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	0,   // 328: keysteward.fsm.v1.side:type_name -> keysteward.fsm.v1.Side
+	1,   // 329: keysteward.fsm.v1.payment:type_name -> keysteward.fsm.v1.Payment
+	330, // [330:330] is the sub-list for method output_type
+	330, // [330:330] is the sub-list for method input_type
+	328, // [328:330] is the sub-list for extension type_name
+	324, // [324:328] is the sub-list for extension extendee
+	0,   // [0:324] is the sub-list for field type_name
 }
 
 func init() { file_fsm_fsmpb_fsm_proto_init() }
@@ -22601,7 +22700,7 @@ func file_fsm_fsmpb_fsm_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_fsmpb_fsm_proto_rawDesc), len(file_fsm_fsmpb_fsm_proto_rawDesc)),
-			NumEnums:      25,
+			NumEnums:      26,
 			NumMessages:   215,
 			NumExtensions: 4,
 			NumServices:   0,

@@ -404,7 +404,7 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 		"values, or use another batch name",
 	"offer-invalid": "invalid batch {batch}",
 	"offers-unknown": "this cluster may have no record of some deposit data, because a backup was restored or the " +
-		"seed was used before: register all files that you have distributed with keysteward keys generate " +
+		"seed is not new: register all files that you have distributed with keysteward keys generate " +
 		"--earlier, or use --no-earlier-files to confirm that there are no such files",
 	"pool-differs": "pod {pod} uses pool {pool}, and a pod's keys must all come from one pool: " +
 		"name that pool, or release the pod first",

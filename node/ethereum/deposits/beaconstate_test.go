@@ -190,6 +190,8 @@ func TestCompleteIndexNeedsTheBeaconNodeOnlyForPrunedBlocks(t *testing.T) {
 	b.Set(func(node *beacontest.Node) { node.Down = false })
 	s.Ask("b", 1)
 	s.runUntilStable(d, leader)
+	s.retireAdopted()
+	s.runUntilStable(d, leader)
 	require.Equal(t, []uint64{0, 2}, s.paidIndexes())
 	s.requirePaid(2)
 }
@@ -213,6 +215,8 @@ func TestAnchoredIndexAfterARestart(t *testing.T) {
 	s.runUntilStable(d, s.Begin())
 	require.Equal(t, anchor, d.Index().Anchor())
 	require.Equal(t, []uint64{0}, s.adopted())
+	s.retireAdopted()
+	s.runUntilStable(d, s.Begin())
 	require.NoError(t, d.Index().Close())
 
 	s.cfg.Beacon = nil // the file lacks the deposit for key 2

@@ -58,6 +58,9 @@ func (it *depositIteration) chooseKeys(ctx context.Context, view *fsm.View) ([]*
 			break
 		}
 		k := view.Key(d.GetPubkey())
+		if view.AdoptionHold(fsm.PoolID(k)) != fsm.NoAdoptionHold {
+			continue // reportAdoptedKeys adds the reason.
+		}
 		depositCount := it.toDepositCount(it.amountOf(k))
 		if w := cmp.Or(it.checkPoolSettings(view, k, depositCount), it.checkCredentials(ctx, view, k)); w != nil {
 			it.addReason(w)

@@ -252,6 +252,7 @@ func (it *depositIteration) finish(ctx context.Context) error {
 		return it.reportFailure(ctx, err)
 	}
 	it.reportThirdParty()
+	it.reportAdoptedKeys()
 	it.reportIzar()
 	if it.client != nil {
 		it.clients.SwitchClient(it.reasons...)

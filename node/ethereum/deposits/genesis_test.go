@@ -106,6 +106,8 @@ func TestSearchAdoptsGenesisValidators(t *testing.T) {
 			y.Ask("a", 1)
 			y.passes(y.controller(), y.Begin())
 			require.Equal(t, []uint64{0, 1, 64}, y.adopted())
+			y.retireAdopted()
+			y.passes(y.controller(), y.Begin())
 			require.Equal(t, []uint64{65}, y.paidIndexes())
 			require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_SENT, y.only().GetState(), y.Detail())
 		})
@@ -150,6 +152,8 @@ func TestGenesisValidatorGetsNoDoubleDeposit(t *testing.T) {
 	y.Ask("a", 1)
 	y.runUntilStable(y.controller(), y.Begin())
 	require.Equal(t, []uint64{0, 1}, y.adopted())
+	y.retireAdopted()
+	y.runUntilStable(y.controller(), y.Begin())
 	require.Equal(t, []uint64{2}, y.paidIndexes())
 	y.requirePaid(1)
 }

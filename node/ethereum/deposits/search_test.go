@@ -111,6 +111,17 @@ func (s *scene) adoptedKeys() (keys []*fsmpb.Key) {
 	return keys
 }
 
+// retireAdopted gives up the adopted keys, so that deposits no longer wait for a decision.
+func (s *scene) retireAdopted() {
+	s.t.Helper()
+	require.Equal(s.t, string(waiting.AdoptedKeys), s.Status())
+	retire := &fsmpb.RetireKeys{Reason: fsm.RetiredOperator, Force: true}
+	for _, k := range s.adoptedKeys() {
+		retire.Pubkeys = append(retire.Pubkeys, k.GetPubkey())
+	}
+	s.Propose(fsmpb.NewCommand(retire))
+}
+
 func fullSearch(cfg *Config) { cfg.shortSearch = false }
 
 func TestSearchFindsRangesAtUsualStarts(t *testing.T) {
@@ -178,6 +189,8 @@ func TestKeyThatTheSearchMissedIsAdoptedWhenReached(t *testing.T) {
 	s.Ask("a", 3)
 	s.runUntilStable(s.controller(), s.Begin())
 	require.Equal(t, []uint64{1}, s.adopted())
+	s.retireAdopted()
+	s.runUntilStable(s.controller(), s.Begin())
 	require.Equal(t, []uint64{0, 3, 4}, s.paidIndexes())
 	s.requirePaid(3)
 }

@@ -89,7 +89,7 @@ func TestSecretsOfDerivedAndImportedKeys(t *testing.T) {
 	mixed := []*fsmpb.Key{{Index: 3}, imported[0], {Index: 0}, imported[1]}
 	_, err = seeds.Secrets(t.Context(), mixed)
 	require.ErrorIs(t, err, ErrNoSeed)
-	require.NoError(t, seeds.InstallSeed(t.Context(), testSeed(t), nil, ""))
+	require.NoError(t, seeds.InstallSeed(t.Context(), testSeed(t), false, nil, ""))
 	opened, err = seeds.Secrets(t.Context(), mixed)
 	require.NoError(t, err)
 	want := make([]*validator.SecretKey, 2)

@@ -144,8 +144,11 @@ func OnAllCores(ctx context.Context, n int, derive func(i int) error) error {
 }
 
 // InstallSeed encrypts the seed and adds it to the state. Installing the same seed again changes
-// nothing. A different seed is rejected with [fsm.SeedExists].
-func (s *Store) InstallSeed(ctx context.Context, seed *validator.Seed, caller *fsmpb.Caller, requestID string) error {
+// nothing. A different seed is rejected with [fsm.SeedExists]. The argument generated says that the
+// mnemonic was generated for this cluster.
+func (s *Store) InstallSeed(
+	ctx context.Context, seed *validator.Seed, generated bool, caller *fsmpb.Caller, requestID string,
+) error {
 	plain := seed.Bytes()
 	defer clear(plain)
 	_, err := s.proposeEncrypted(ctx, func(ring *seal.Keyring) (*fsmpb.Command, error) {
@@ -153,7 +156,7 @@ func (s *Store) InstallSeed(ctx context.Context, seed *validator.Seed, caller *f
 		return &fsmpb.Command{
 			Caller: caller, RequestId: requestID,
 			Body: fsmpb.BodyOf(&fsmpb.InstallSeed{
-				Sealed: encrypted, Fingerprint: seed.Fingerprint(),
+				Sealed: encrypted, Fingerprint: seed.Fingerprint(), Generated: generated,
 			}),
 		}, err
 	})

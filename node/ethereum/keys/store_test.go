@@ -72,16 +72,16 @@ func TestSeedIsInstalledOnceAndEncrypted(t *testing.T) {
 
 	_, err := seeds.Seed(ctx)
 	require.ErrorIs(t, err, ErrNoSeed)
-	require.ErrorIs(t, seeds.InstallSeed(ctx, testSeed(t), nil, ""), node.ErrSealed, "there is no keyring yet")
+	require.ErrorIs(t, seeds.InstallSeed(ctx, testSeed(t), false, nil, ""), node.ErrSealed, "there is no keyring yet")
 
 	record, err := seal.NewKeyring(t.Context(), "cluster", kekFromFile(t, kekFile(t, 7)))
 	require.NoError(t, err)
 	c.withKeyring(sealer, record)
-	require.NoError(t, seeds.InstallSeed(ctx, testSeed(t), nil, ""))
-	require.NoError(t, seeds.InstallSeed(ctx, testSeed(t), nil, ""), "the same seed again changes nothing")
+	require.NoError(t, seeds.InstallSeed(ctx, testSeed(t), false, nil, ""))
+	require.NoError(t, seeds.InstallSeed(ctx, testSeed(t), false, nil, ""), "the same seed again changes nothing")
 	other, err := validator.SeedFromBytes(bytes.Repeat([]byte{1}, 64))
 	require.NoError(t, err)
-	require.ErrorIs(t, seeds.InstallSeed(ctx, other, nil, ""), fsm.Refused(fsm.SeedExists))
+	require.ErrorIs(t, seeds.InstallSeed(ctx, other, false, nil, ""), fsm.Refused(fsm.SeedExists))
 
 	got, err := seeds.Seed(ctx)
 	require.NoError(t, err)
@@ -118,7 +118,7 @@ func TestSeedNeedsTheKeyEncryptionKey(t *testing.T) {
 	require.NoError(t, err)
 	sealer := sealerOf(t, right)
 	c.withKeyring(sealer, record)
-	require.NoError(t, NewStore(sealer, c).InstallSeed(t.Context(), testSeed(t), nil, ""))
+	require.NoError(t, NewStore(sealer, c).InstallSeed(t.Context(), testSeed(t), false, nil, ""))
 
 	for name, path := range map[string]string{
 		"another key": kekFile(t, 8),

@@ -61,6 +61,9 @@ const (
 	// BeforeIzar means that a new validator may not be ready for the Izar fork. Signed deposits
 	// continue.
 	BeforeIzar Code = "before-izar"
+	// AdoptedKeys means that an operator has yet to decide about adopted keys. Signed deposits
+	// continue.
+	AdoptedKeys Code = "adopted-keys"
 	// PQRequests means that post-quantum requests wait. Deposits continue.
 	PQRequests Code = "pq-requests"
 	// InsufficientFunds means that the balance of the funding account is too low for the next

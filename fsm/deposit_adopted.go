@@ -1,0 +1,71 @@
+package fsm
+
+import "github.com/keysteward/keysteward/fsm/fsmpb"
+
+// An adopted key is a validator that the operator may have meant when she ordered keys. It may also
+// belong to another team that shares the mnemonic, so it is not due, and nothing can be counted on.
+// Until she has decided, deposits are planned as ever, but none is signed. Her decision drops those
+// that have become needless.
+//
+// Only payments wait. A pod that would need such a deposit starts with the keys that it can have
+// (key_foresee.go).
+
+// AdoptionHold says why adopted keys keep a pool's deposits from being signed.
+type AdoptionHold int
+
+const (
+	// NoAdoptionHold means that they do not.
+	NoAdoptionHold AdoptionHold = iota
+	// AdoptedUnconfirmed means that an adopted key is neither confirmed nor retired. That holds the
+	// deposits of every pool.
+	AdoptedUnconfirmed
+	// AdoptedInDefault means that the default pool has an adopted key that no pod has had. The key
+	// may be meant for a named pool, so it holds the deposits of those.
+	AdoptedInDefault
+)
+
+// indexHoldsDeposits has the keys of [holdsDeposits], unconfirmed ones first.
+const indexHoldsDeposits = "holds_deposits"
+
+func isUnusedStake(k *fsmpb.Key) bool {
+	return IsQuarantinedWithoutPod(k) || k.GetState() == fsmpb.KeyState_KEY_STATE_FREE
+}
+
+func isUnconfirmed(k *fsmpb.Key) bool { return IsQuarantinedSinceImport(k) && k.GetProof() == nil }
+
+func holdsDeposits(k *fsmpb.Key) bool {
+	return k.GetNewlyAdopted() && (isUnconfirmed(k) || PoolID(k) == 0)
+}
+
+func holdsDepositsKey(k *fsmpb.Key) []byte {
+	if isUnconfirmed(k) {
+		return append([]byte{0}, ordinalKey(k)...)
+	}
+	return append([]byte{1}, ordinalKey(k)...)
+}
+
+// AdoptionHold returns whether adopted keys keep a pool's deposits from being signed.
+func (v *View) AdoptionHold(pool uint32) AdoptionHold {
+	switch k := lowestRow(v.txn, tableKeys, indexHoldsDeposits); {
+	case k != nil && isUnconfirmed(k):
+		return AdoptedUnconfirmed
+	case k != nil && pool != 0:
+		return AdoptedInDefault
+	}
+	return NoAdoptionHold
+}
+
+// needsHeldDeposit reports whether a pod can get the wanted keys only by a deposit that adopted keys
+// hold back. It is false while a restore holds payments, so that the order stays on the list that
+// the operator reviews before she resumes them.
+func (v *View) needsHeldDeposit(c keyRequest, wanted uint32) bool {
+	if v.AdoptionHold(c.pool) == NoAdoptionHold || v.cannotPay(c) || v.PaymentsHeld() {
+		return false
+	}
+	p := c.GetPod()
+	if r := filterByUID(p.GetUid(), v.Request(p.GetNamespace(), p.GetName())); r.GetKeys() >= wanted {
+		return (isUnfilled(r) && !v.IsCovered(r)) || v.reservesUnsigned(r)
+	}
+	_, _, isEnough := v.findKeys(p, c.pool, int(wanted))
+	return !isEnough
+}
