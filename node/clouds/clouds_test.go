@@ -72,9 +72,11 @@ func TestCloudsAndCSRsOnKubernetes(t *testing.T) { //nolint:tparallel // the las
 			"clouds moved": testCloudsMoved, "only people": testOnlyPeopleLogIn,
 			"endpoint with another CA": testEndpointWithAnotherCA, "login without verdict": testLoginWithoutVerdict,
 			"namespace kept": testNamespaceKept, "kept without its cloud": testKeptWithoutItsCloud,
-			"kept and shared":                   testKeptAndShared,
-			"too late to keep":                  testTooLateToKeep,
-			"kept through another registration": testKeptThroughAnotherRegistration,
+			"kept and shared":                     testKeptAndShared,
+			"default level":                       testDefaultLevel,
+			"default level in a shared namespace": testDefaultLevelInASharedNamespace,
+			"too late to keep":                    testTooLateToKeep,
+			"kept through another registration":   testKeptThroughAnotherRegistration,
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()

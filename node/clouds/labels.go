@@ -93,6 +93,7 @@ func (w *clusterWorker) labelRemarks(view *fsm.View, cloud *fsmpb.LogicalCloud, 
 	}
 	if len(left) > 0 {
 		wanted, _ := w.mergedNamespaceMeta(view, n.Name)
+		wanted.applyDefaultLevel(n)
 		left = withoutKeysOf(left, wanted.labels)
 	}
 	return slices.Concat(

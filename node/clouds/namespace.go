@@ -107,6 +107,7 @@ func (w *clusterWorker) prepareNamespace(
 	found, err := c.getUnshared(ctx, name, clusterID)
 	switch {
 	case apierrors.IsNotFound(err):
+		wanted.applyDefaultLevel(nil)
 		return c.createNamespace(ctx, cloud, clusterID, w.key, wanted)
 	case err != nil:
 		return nil, err
@@ -115,6 +116,7 @@ func (w *clusterWorker) prepareNamespace(
 	case !mayUse(view, cloud, w.key, found):
 		return nil, notOwnedError(cloud, w.key)
 	}
+	wanted.applyDefaultLevel(found)
 	changed, err := c.noteOwner(ctx, view, found, cloud.GetProject())
 	if err == nil {
 		changed, err = w.takeOverLabels(ctx, c, view, changed, wanted.labels)

@@ -131,7 +131,7 @@ func (c *clusterConnection) usedByOthers(ctx context.Context, found *core.Namesp
 
 // releaseNamespace deletes a namespace that a cloud has left, or removes what the cloud had set on
 // it. While Kubernetes is still deleting the namespace, it returns an error. kept says why the
-// namespace stays. It is empty if the only reason is that Keysteward did not create the namespace.
+// namespace stays, and is empty once it is deleted.
 // withVolumes is from [fsm.MayDeleteVolumes].
 func (w *clusterWorker) releaseNamespace(
 	ctx context.Context, c *clusterConnection, name string, withVolumes bool,
@@ -163,8 +163,6 @@ func (w *clusterWorker) releaseNamespace(
 		// An admission policy may require the labels. They grant no access, so the cloud's removal
 		// finishes although they stay.
 		return kept + "; its labels and annotations stay: " + explain(err).detail, nil
-	case kept == keptAsForeign:
-		return "", err
 	case err == nil && why.forVolumes:
 		w.log.Info("namespace kept", "namespace", name, "reason", kept)
 	}
@@ -191,6 +189,7 @@ func (w *clusterWorker) leaveNamespace(
 	switch {
 	case n.Labels[certificate.LabelClusterID] != clusterID:
 	case usedBy != "":
+		wanted.applyDefaultLevel(n)
 		_, err = c.changeNamespace(ctx, n, clusterID, wanted)
 	case why.forVolumes || w.isKept(view, n):
 		// The namespace's workloads keep running, so the labels and annotations that control their

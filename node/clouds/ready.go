@@ -10,22 +10,29 @@ import (
 
 // IsReady reports whether the kubeconfigs of all users of a cloud work in one Kubernetes cluster,
 // as far as the leader has seen. main is the cloud's main progress record (row) for that cluster.
-// All code that reports a cloud as ready uses this function.
 func IsReady(view *fsm.View, main *fsmpb.Certificate, now time.Time) bool {
-	cluster := view.KubernetesCluster(main.GetProvider(), main.GetCluster())
-	if !HasObjects(main) || !AdmitsUsers(cluster) {
-		return false
-	}
-	cloud := view.Cloud(main.GetProject(), main.GetCloud())
-	for _, u := range fsm.PlannedSettings(cloud).GetUsers() {
-		row := view.CertificateFor(main.GetProject(), main.GetCloud(), main.GetReference(), u.GetGeneration())
-		getsTokens := row.GetAccountRevision() != 0 && cluster.GetHealth().GetCode() == ""
-		hasCertificate := row.GetPem() != "" && now.UnixMilli() < row.GetNotAfterWallMs()
-		if !getsTokens && !hasCertificate {
-			return false
+	ready, all := CountKubeconfigs(view, main, now)
+	return ready == all
+}
+
+// CountKubeconfigs returns how many users a cloud has, and for how many [IsReadyFor] is true.
+func CountKubeconfigs(view *fsm.View, main *fsmpb.Certificate, now time.Time) (ready, all int) {
+	users := fsm.PlannedSettings(cloudOf(view, main)).GetUsers()
+	for _, u := range users {
+		if IsReadyFor(view, main, u, now) {
+			ready++
 		}
 	}
-	return true
+	return ready, len(users)
+}
+
+// IsReadyFor is [IsReady] for one user. All code that reports a cloud as ready uses this function.
+func IsReadyFor(view *fsm.View, main *fsmpb.Certificate, u *fsmpb.CloudUser, now time.Time) bool {
+	cluster := view.KubernetesCluster(main.GetProvider(), main.GetCluster())
+	row := view.CertificateFor(main.GetProject(), main.GetCloud(), main.GetReference(), u.GetGeneration())
+	getsTokens := row.GetAccountRevision() != 0 && cluster.GetHealth().GetCode() == ""
+	hasCertificate := row.GetPem() != "" && now.UnixMilli() < row.GetNotAfterWallMs()
+	return HasObjects(main) && AdmitsUsers(cluster) && (getsTokens || hasCertificate)
 }
 
 // objectCodes are the reasons for which a cluster does not get a cloud's objects. They cover every

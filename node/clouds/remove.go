@@ -31,7 +31,7 @@ func (t *cloudTask) remove(ctx context.Context, c *clusterConnection) error {
 		}
 		t.onlyNamespaceLeft = true
 	}
-	kept := ""
+	kept := keptAsForeign
 	foreign, err := t.worker.isForeign(ctx, c, cloud)
 	if err == nil && !foreign {
 		kept, err = t.worker.releaseNamespace(ctx, c, cloud.GetNamespace(), t.mayDeleteVolumes())
@@ -68,7 +68,14 @@ func (w *clusterWorker) removalObservation(
 	view *fsm.View, row *fsmpb.Certificate, kept string,
 ) *fsmpb.CertificateObservation {
 	o := newObservation(row, fsmpb.CertificateObservation_KIND_REMOVED, reason{})
-	if kept != "" && !w.hasOtherReference(view, row) {
+	hasOutcomes := view.Meta().GetFeatureLevel() >= fsm.ReturnLevel
+	switch {
+	case w.hasOtherReference(view, row), !hasOutcomes && (kept == "" || kept == keptAsForeign):
+	case kept == "":
+		o.NamespaceOutcome = fsmpb.NamespaceOutcome_NAMESPACE_OUTCOME_DELETED
+	case kept == keptAsForeign: // That is no surprise, so it gets no remark.
+		o.NamespaceOutcome = fsmpb.NamespaceOutcome_NAMESPACE_OUTCOME_NOT_OWNED
+	default:
 		o.Remarks = []string{
 			truncateDetail("namespace " + cloudOf(view, row).GetNamespace() + " was kept with its content: " + kept),
 		}

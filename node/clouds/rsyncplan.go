@@ -50,6 +50,7 @@ func (it *rsyncIteration) installNamespace(
 		wanted.add(plannedMeta(cloudOf(it.view, row)))
 		revision = max(revision, row.GetWanted())
 	}
+	wanted.applyDefaultLevel(nil)
 	r := it.namespaceRecord(name)
 	r.WantedFor = rows[0].GetProject() // Clouds of different projects never share a namespace.
 	r.Version = rsync.ID(wanted.labels, revision)
