@@ -86,7 +86,7 @@ paths:
         stand in for them. If it would get none, the request is rejected (409 `no-keys-left`).
         If deposits are off and the pool has too few free keys, the request is rejected
         (409 `pool-short`) and nothing is assigned or reserved. While deposits wait for the
-        Izar fork, the pod gets fewer keys or waits (`before-izar`). A pod can omit its name and UID; if it sends
+        Izar fork or for adopted keys, the pod gets fewer keys or waits (`before-izar`, `adopted-keys`). A pod can omit its name and UID; if it sends
         them, they must be its own. Roles: admin, operator, pod.
       parameters:
         - name: wait
@@ -1218,8 +1218,8 @@ paths:
       description: |
         Each call derives up to 250 keys of the batch, from position `from`, and returns their deposit
         data. Repeating a call returns the same keys, until one of them has a deposit. It is answered 503 (`not-ready`) while the leader
-        searches the chain for earlier deposits, and 409 (`offers-unknown`) after a restore or with a used
-        seed, until earlier deposit data is registered. Role: admin.
+        searches the chain for earlier deposits, and 409 (`offers-unknown`) after a restore or with a seed
+        that was not generated for this cluster, until earlier deposit data is registered. Role: admin.
       requestBody:
         required: true
         content:
@@ -3594,6 +3594,8 @@ paths:
         From Created and Terminated; other states are answered 409 `wrong-state`. Begins a
         new generation with a new key. 400 `incomplete` without a cluster reference, or
         without a user permission in its namespace. Roles: admin, operator.
+      parameters:
+        - {$ref: "#/components/parameters/EndDispute"}
       responses:
         "202":
           description: Accepted; the present status.
@@ -3614,6 +3616,8 @@ paths:
       summary: The same as instantiate
       description: |
         Its name in EMCO's first releases. Roles: admin, operator.
+      parameters:
+        - {$ref: "#/components/parameters/EndDispute"}
       responses:
         "202":
           description: Accepted; the present status.
@@ -3665,6 +3669,7 @@ paths:
           in: query
           description: "`PROVIDER/CLUSTER/NAMESPACE`, or several separated by commas. The cloud gets its namespace in that cluster with all its content, although Keysteward did not create it for the project (`namespace-not-owned`). 403 for a caller with limits, unless its credential names the namespace."
           schema: {type: string}
+        - {$ref: "#/components/parameters/EndDispute"}
         - {$ref: "#/components/parameters/KeepNamespace"}
         - {$ref: "#/components/parameters/DeleteNamespace"}
       responses:
@@ -4655,6 +4660,11 @@ components:
         A user of the cloud; `spec.user` by default. In a cluster that does not sign client
         certificates, each answer has a new service-account token instead.
       schema: {type: string}
+    EndDispute:
+      name: endDispute
+      in: query
+      description: Apply the cloud's objects although a restore has left the cloud disputed. They are the backup's, except for those that you have changed since, so this can bring back rights that were withdrawn. Without it, a disputed cloud gets 409 `disputed`.
+      schema: {type: boolean, default: false}
     KeepNamespace:
       name: keepNamespace
       in: query
@@ -4693,7 +4703,7 @@ components:
 
         Logical clouds: `exists`, `in-use` (another object needs it), `wrong-state`,
         `incomplete` (400), `too-many`, `stale-generation` (the cloud has changed: repeat),
-        `certificate-refused` (denied, or its signer failed).
+        `certificate-refused` (denied, or its signer failed), `disputed` (a restore has withheld rights).
 
         Access tokens and key-encryption keys: `token-exists`, `too-many-tokens`, `last-key`,
         `key-removed`, `members-stranded` (members would have no key), `key-not-here` (the
@@ -4809,7 +4819,7 @@ components:
           description: Public keys (0x…) in a fixed order.
           items: {type: string}
         lostKeys: {type: integer, description: "Only in the answer to a request for keys: the lost keys that were subtracted from it, and `unboughtKeys`."}
-        unboughtKeys: {type: integer, description: "Only in the answer to a request for keys: the keys that were subtracted from it, because the cluster does not buy them. Deposits wait for the Izar fork, or another pod has taken the key of a pod with lost keys."}
+        unboughtKeys: {type: integer, description: "Only in the answer to a request for keys: the keys that were subtracted from it, because the cluster does not buy them. Deposits wait for the Izar fork or for adopted keys, or another pod has taken the key of a pod with lost keys."}
         secrets: {$ref: "#/components/schemas/Sealed"}
     LostKeys:
       type: object
@@ -5479,7 +5489,7 @@ components:
           type: array
           description: Pods that had the keystores of paused keys before the restore, and were not proven to have stopped.
           items: {$ref: "#/components/schemas/PodWithPausedKeys"}
-        canHoldDeposits: {type: boolean, description: "Whether the restore is open, so that its confirmation can have `holdDeposits`."}
+        canHoldDeposits: {type: boolean, description: "Whether the restore is open. Its confirmation will hold payments."}
         holdReasons:
           type: array
           description: Why new payments wait for `deposits resume` after the confirmation. Absent if they do not.
@@ -5622,9 +5632,8 @@ components:
         holdDeposits:
           type: boolean
           description: |
-            Pay nothing new until `POST /v1/deposits/resume`. A restore with
-            `holdReasons` holds payments in any case. If the restore is already confirmed and payments are
-            not held, the answer is 409 `wrong-state`.
+            Every confirmation holds new payments until `POST /v1/deposits/resume`. With this field, the
+            answer is 409 `wrong-state` if the restore is already confirmed and payments are not held.
         keepFeeRecipients:
           type: boolean
           description: Pools keep the fee recipients from before the restore, instead of the backup's.
@@ -5877,6 +5886,7 @@ components:
         clusterId: {type: string}
         installed: {type: boolean}
         fingerprint: {type: string, description: First validator public key derived from the seed.}
+        acceptsGenerated: {type: boolean, description: "The cluster is at feature level 15, so a seed can have `generated`."}
         depositsUnseen: {type: boolean, description: "The server has no execution client, so it cannot find the seed's validators that were deposited after genesis."}
         genesisUnseen: {type: boolean, description: "The server has no beacon node and is not on mainnet, so it cannot find the seed's genesis validators."}
         recipient: {$ref: "#/components/schemas/Recipient"}
@@ -6477,6 +6487,7 @@ components:
       properties:
         recipient: {$ref: "#/components/schemas/Recipient"}
         sealed: {$ref: "#/components/schemas/Sealed"}
+        generated: {type: boolean, description: "The mnemonic was generated for this cluster. Without this, no key is offered until earlier deposit data is registered. Send it only if the status has `acceptsGenerated`."}
     Backups:
       type: object
       additionalProperties: false
@@ -6938,7 +6949,11 @@ components:
         level: {type: string, description: "The default is \"1\". A cloud of level \"0\" only names clusters: it changes nothing in them, and has no user, quotas or kubeconfig. The level cannot be changed."}
         labels:
           type: object
-          description: "Kubernetes labels of the namespace, not in `kubernetes.io` or `keysteward.io`, except those of `pod-security.kubernetes.io`."
+          description: |
+            Kubernetes labels of the namespace, not in `kubernetes.io` or `keysteward.io`, except those of `pod-security.kubernetes.io`.
+            A request without `pod-security.kubernetes.io/enforce` keeps the stored level, and the value `none` removes it.
+            If a caller with limits creates a cloud without a level, the server adds `keysteward.io/default-pod-security: restricted`:
+            a namespace that Keysteward creates then starts at `restricted`, and one that exists keeps its level.
           additionalProperties: {type: string}
         annotations:
           type: object
@@ -7141,6 +7156,7 @@ components:
           x-go-type-skip-optional-pointer: false
           description: "Problems that do not block any step: permissions that match no resource, labels that cannot be set, quotas without the defaults that they need, kubeconfigs that no longer log in, a namespace that a removal kept."
           items: {type: string}
+        namespaceOutcome: {type: string, description: "After a removal: `deleted`, or `not-owned` if the namespace stays because Keysteward did not create it for the project. Absent if `remarks` says why it was kept, and for removals before feature level 15."}
         connectivity: {type: string, description: "Available, Retrying or Unknown."}
         resources: {type: array, x-go-type-skip-optional-pointer: false, items: {$ref: "#/components/schemas/CloudResource"}}
     CloudUserStatus:
@@ -7260,7 +7276,7 @@ components:
       required: [namespace, apiGroups, resources, verbs]
       description: "A rule of a Role, or of a ClusterRole if the namespace is empty."
       properties:
-        namespace: {type: string, description: Empty or absent means cluster-wide.}
+        namespace: {type: string, description: "Empty means cluster-wide. Without this field, the answer is 400."}
         apiGroups: {type: array, maxItems: 64, items: {type: string}, description: "\"\" is the core group, which is also the default."}
         resources: {type: array, minItems: 1, maxItems: 64, items: {type: string}}
         verbs: {type: array, minItems: 1, maxItems: 64, items: {type: string}}
@@ -7800,8 +7816,8 @@ components:
       required: [counts, kubeconfigs, ready]
       properties:
         counts: {type: object, additionalProperties: {type: integer, format: int64}, description: "Logical clouds by CloudState."}
-        kubeconfigs: {type: integer, description: "Pairs of an instantiated cloud and a Kubernetes cluster."}
-        ready: {type: integer, description: "Those with a valid certificate."}
+        kubeconfigs: {type: integer, description: "One for each user of an instantiated cloud in each of its Kubernetes clusters."}
+        ready: {type: integer, description: "Those that work: the user has a credential, the cloud is applied, and the API server answers."}
     ClusterFigures:
       type: object
       additionalProperties: false

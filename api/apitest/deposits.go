@@ -6,6 +6,7 @@ import (
 
 	"github.com/ethereum/go-ethereum/common"
 
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -53,6 +54,9 @@ func (s *State) SignDeposits(seed *validator.Seed) {
 	c := &fsmpb.SignDeposits{ChainId: ChainID, Account: Account[:]}
 	for d := range view.ToSign() {
 		k := view.Key(d.GetPubkey())
+		if view.AdoptionHold(fsm.PoolID(k)) != fsm.NoAdoptionHold {
+			continue
+		}
 		credentials := validator.AddressCredentials(Account)
 		amount := validator.ActivationGwei
 		if terms := view.TermsOf(k); terms != nil {

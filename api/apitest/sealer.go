@@ -50,8 +50,10 @@ func (s Sealer) ImportKeys(
 
 // InstallSeed proposes the fingerprint of a seed. Keys are still derived from s.Seed, not from the
 // given seed.
-func (s Sealer) InstallSeed(ctx context.Context, seed *validator.Seed, caller *fsmpb.Caller, requestID string) error {
-	install := &fsmpb.InstallSeed{Sealed: []byte("ciphertext"), Fingerprint: seed.Fingerprint()}
+func (s Sealer) InstallSeed(
+	ctx context.Context, seed *validator.Seed, generated bool, caller *fsmpb.Caller, requestID string,
+) error {
+	install := &fsmpb.InstallSeed{Sealed: []byte("ciphertext"), Fingerprint: seed.Fingerprint(), Generated: generated}
 	_, err := s.Propose(ctx, &fsmpb.Command{Caller: caller, RequestId: requestID, Body: fsmpb.BodyOf(install)})
 	return err
 }

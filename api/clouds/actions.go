@@ -5,7 +5,10 @@ import (
 	"slices"
 
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/problem"
+	"github.com/keysteward/keysteward/api/restoreadvice"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -19,6 +22,9 @@ func (s *Service) actionHandler(action fsmpb.ActOnCloud_Action) handler {
 		}
 		removal, err := removalOptions(c)
 		if err != nil {
+			return httpserver.Answer{}, err
+		}
+		if err := refuseDisputed(c, action); err != nil {
 			return httpserver.Answer{}, err
 		}
 		unaffected, err := findCloudIf(c, func(k *fsmpb.LogicalCloud) bool {
@@ -42,6 +48,30 @@ func (s *Service) actionHandler(action fsmpb.ActOnCloud_Action) handler {
 		}
 		return httpserver.Answer{Status: http.StatusAccepted, Body: status}, err
 	}
+}
+
+const endDisputeParam = "endDispute"
+
+// refuseDisputed refuses to apply a disputed cloud, unless the caller has decided the dispute. Its
+// objects are the backup's, and have the rights that the restore has withheld. The state machine
+// need not repeat the check: only a restore adds a dispute, and it ends the leadership session.
+func refuseDisputed(c *httpserver.Call, action fsmpb.ActOnCloud_Action) error {
+	decided, err := c.Flag(endDisputeParam)
+	if err != nil || decided {
+		return err
+	}
+	k, err := findCloudIf(c, func(k *fsmpb.LogicalCloud) bool {
+		applies := action == fsmpb.ActOnCloud_ACTION_INSTANTIATE
+		if fsm.IsUp(k) {
+			applies = action == fsmpb.ActOnCloud_ACTION_UPDATE
+		}
+		return applies && k.GetDisputed() != nil && !c.Node().View().RestoreOpen()
+	})
+	if err != nil || k == nil {
+		return err
+	}
+	return problem.New(problem.Disputed, "%s (both send ?%s=true)",
+		restoreadvice.DisputedCloud(k.GetProject(), metadataName(k)), endDisputeParam)
 }
 
 // noOpStates lists, for each action, the cloud states in which the action succeeds but does

@@ -13,22 +13,23 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/internal/jsonbody"
 	"github.com/keysteward/keysteward/api/internal/problem"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// readLabels reads the labels of a cloud's namespace.
-func readLabels(o *jsonbody.Object, stored *fsmpb.LogicalCloud) map[string]string {
-	level := stored.GetLabels()[podSecurity+"enforce"]
-	if level != "" && o.Has("labels") && !o.HasValue("labels") {
-		// Clients of EMCO send null for a cloud without labels.
-		o.Fail("labels", "empty, so the cloud's Pod Security level would be removed: "+
-			"send all labels that the cloud should keep, such as %q: %q. "+
-			"A request without the field removes all labels", podSecurity+"enforce", level)
-	}
+// readLabels reads the labels of a cloud's namespace. stored is nil for a new cloud.
+func readLabels(c *httpserver.Call, o *jsonbody.Object, stored *fsmpb.LogicalCloud) map[string]string {
 	inner := o.Object("labels")
-	all := inner.TextMap()
-	if len(all) > maxLabels {
-		o.Fail("labels", "%d entries: expected at most %d", len(all), maxLabels)
+	requested := inner.TextMap()
+	if getsDefaultLevel(c, stored) {
+		requested[wire.PodSecurityDefault] = "restricted"
+	}
+	all := wire.KeepPodSecurity(requested, stored.GetLabels())
+	own := maps.Clone(all)
+	delete(own, wire.PodSecurityDefault)
+	if len(own) > maxLabels {
+		o.Fail("labels", "%d entries: expected at most %d", len(own), maxLabels)
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if err := checkLabel(name, all[name]); err != nil {
@@ -45,7 +46,10 @@ func checkLabel(name, value string) error {
 	if wrong := validation.IsValidLabelValue(value); len(wrong) > 0 {
 		return fmt.Errorf("invalid label value: %s", wrong[0])
 	}
-	if mode, isPodSecurity := strings.CutPrefix(name, podSecurity); isPodSecurity {
+	if name == wire.PodSecurityDefault && value == "restricted" {
+		return nil
+	}
+	if mode, isPodSecurity := strings.CutPrefix(name, wire.PodSecurityPrefix); isPodSecurity {
 		return checkPodSecurity(mode, value)
 	}
 	prefix, _, _ := strings.Cut(name, "/")
@@ -59,9 +63,6 @@ func checkLabel(name, value string) error {
 	}
 	return nil
 }
-
-// podSecurity is the prefix of the labels of Kubernetes' Pod Security Admission.
-const podSecurity = "pod-security.kubernetes.io/"
 
 var podSecurityVersion = regexp.MustCompile(`^(latest|v1\.(0|[1-9][0-9]*))$`)
 
@@ -86,16 +87,28 @@ func maySetPodSecurity(c *httpserver.Call, k *fsmpb.LogicalCloud) error {
 	if !c.Caller.Limited() {
 		return nil
 	}
+	deny := func(name, strictest string) error {
+		return c.Deny("limits", problem.New(problem.Forbidden,
+			"%s is limited %s and can change label %s only to %s", c.Caller.Name, c.Caller.Limits(), name, strictest))
+	}
 	old := c.Node().View().Cloud(k.GetProject(), k.GetMetadata().GetName())
+	needsLevel := wire.HasPodSecurity(old.GetLabels()) || getsDefaultLevel(c, old)
+	if needsLevel && !wire.HasPodSecurity(k.GetLabels()) {
+		return deny(wire.PodSecurityEnforce, "restricted")
+	}
 	for name, strictest := range map[string]string{
-		podSecurity + "enforce":         "restricted",
-		podSecurity + "enforce-version": "latest",
+		wire.PodSecurityEnforce:              "restricted",
+		wire.PodSecurityEnforce + "-version": "latest",
 	} {
 		if value := k.GetLabels()[name]; value != old.GetLabels()[name] && value != strictest {
-			return c.Deny("limits", problem.New(problem.Forbidden,
-				"%s is limited %s and can change label %s only to %s",
-				c.Caller.Name, c.Caller.Limits(), name, strictest))
+			return deny(name, strictest)
 		}
 	}
 	return nil
+}
+
+// getsDefaultLevel reports whether a request creates a cloud that gets [wire.PodSecurityDefault]
+// unless it names a level. A leader of a lower feature level would not apply that label.
+func getsDefaultLevel(c *httpserver.Call, stored *fsmpb.LogicalCloud) bool {
+	return stored == nil && c.Caller.Limited() && c.Node().View().Meta().GetFeatureLevel() >= fsm.ReturnLevel
 }

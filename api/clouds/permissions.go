@@ -49,10 +49,16 @@ func permissionOf(p *fsmpb.UserPermission) wire.UserPermission {
 	}}
 }
 
-// readPermission reads a permission. It becomes the rule of a Role or, if it has no namespace, of a
-// ClusterRole.
+// readPermission reads a permission. It becomes the rule of a Role or, if its namespace is empty, of
+// a ClusterRole.
 func readPermission(c *httpserver.Call, body *jsonbody.Object, p *fsmpb.UserPermission) error {
 	spec := body.Object("spec")
+	if !spec.HasText("namespace") {
+		spec.Fail(
+			"namespace",
+			`required: give the namespace in which the permission applies, or "" for the whole cluster`,
+		)
+	}
 	p.Namespace = spec.Text("namespace")
 	if p.GetNamespace() != "" && !naming.IsLabel(p.GetNamespace()) {
 		spec.Fail("namespace", "expected an RFC 1123 label, or empty for a cluster-wide permission")

@@ -89,10 +89,10 @@ func (s *Service) Routes() []httpserver.Route {
 			op(post, clusterPath+"/move-clouds", changers.NoSessions(), onLeader, s.moveClouds),
 			op(del, clusterPath, changers.NoSessions(), onLeader, kubernetesClusters.remove),
 			op(post, cloudPath+"/instantiate", projectChangers.WithSessions(), onLeader,
-				s.actionHandler(fsmpb.ActOnCloud_ACTION_INSTANTIATE)),
+				s.actionHandler(fsmpb.ActOnCloud_ACTION_INSTANTIATE), endDisputeParam),
 			op(post, cloudPath+"/update", projectChangers.WithSessions(), onLeader,
 				s.actionHandler(fsmpb.ActOnCloud_ACTION_UPDATE),
-				adoptNamespaceParam, keepNamespaceParam, deleteNamespaceParam),
+				adoptNamespaceParam, keepNamespaceParam, deleteNamespaceParam, endDisputeParam),
 			op(post, cloudPath+"/terminate", projectChangers.WithSessions(), onLeader,
 				s.actionHandler(fsmpb.ActOnCloud_ACTION_TERMINATE), keepNamespaceParam, deleteNamespaceParam),
 			op(get, cloudPath+"/termination", projectChangers.WithSessions(), onLeader,
@@ -131,7 +131,7 @@ func (s *Service) emcoRoutes() []httpserver.Route {
 	return slices.Concat(
 		[]httpserver.Route{
 			op(http.MethodPost, cloudPath+"/apply", projectChangers.WithSessions(), onLeader,
-				s.actionHandler(fsmpb.ActOnCloud_ACTION_INSTANTIATE)),
+				s.actionHandler(fsmpb.ActOnCloud_ACTION_INSTANTIATE), endDisputeParam),
 			op(http.MethodPost, cloudPath+"/stop", projectChangers.WithSessions(), onLeader,
 				s.actionHandler(fsmpb.ActOnCloud_ACTION_STOP)),
 			op(http.MethodPost, pairs, changers.WithSessions(), onLeader, clusterKeyValues.create),

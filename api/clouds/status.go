@@ -106,6 +106,11 @@ func clusterStatuses(v *fsm.View, k *fsmpb.LogicalCloud) []wire.CloudClusterStat
 	return list
 }
 
+var namespaceOutcomes = map[fsmpb.NamespaceOutcome]string{
+	fsmpb.NamespaceOutcome_NAMESPACE_OUTCOME_DELETED:   "deleted",
+	fsmpb.NamespaceOutcome_NAMESPACE_OUTCOME_NOT_OWNED: "not-owned",
+}
+
 // clusterStatus returns the status of a cloud in one cluster. main is the cloud's main certificate
 // record for that cluster, which also tracks the rollout. The status's Step and Reason come from
 // the first user whose credential is not ready. If all users are ready, they describe the rollout
@@ -116,6 +121,7 @@ func clusterStatus(v *fsm.View, k *fsmpb.LogicalCloud, main *fsmpb.Certificate, 
 		Step: nextStep(k, main), Reason: reasonOf(main, now),
 	}
 	if main.GetRemoving() {
+		w.NamespaceOutcome = namespaceOutcomes[main.GetNamespaceOutcome()]
 		if remarks := main.GetRemarks(); len(remarks) > 0 {
 			w.Remarks = &remarks
 		}

@@ -4,6 +4,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/api/internal/problem"
@@ -34,6 +35,32 @@ func parseKnownQuery(u *url.URL, known, lists []string) (url.Values, error) {
 		}
 	}
 	return query, nil
+}
+
+// mayBeEmpty has the query parameters that select nothing. EMCO's flags "clusters" and "resources"
+// have no value.
+var mayBeEmpty = []string{
+	"after",
+	"cursor",
+	"from",
+	"replaceCluster",
+	"next",
+	"cloud",
+	"choose",
+	"clusters",
+	"resources",
+}
+
+// RefuseEmptyParameters keeps a script's unset variable from selecting everything, or a default. It
+// runs for every route except those of [Route.ForForms].
+func (c *Call) RefuseEmptyParameters() error {
+	isEmpty := func(value string) bool { return strings.TrimSpace(value) == "" }
+	for _, name := range c.route.Query {
+		if slices.ContainsFunc(c.Query[name], isEmpty) && !slices.Contains(mayBeEmpty, name) {
+			return problem.BadField(name, "empty: give it a value, or omit the parameter")
+		}
+	}
+	return nil
 }
 
 // Wait returns the query parameter "wait", which says how long the request may wait for a state

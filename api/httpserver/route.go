@@ -31,6 +31,8 @@ type Route struct {
 	needsNetwork, anyNetwork bool
 	// anyLevel is set by [Route.AtAnyLevel].
 	anyLevel bool
+	// forForms is set by [Route.ForForms].
+	forForms bool
 	// largeBody is set by [Route.WithLargeBody].
 	largeBody bool
 }
@@ -52,6 +54,12 @@ func (r Route) Roles() []access.Role { return slices.Clone(r.access.Roles) }
 func (r Route) WithLists(names ...string) Route {
 	r.Query = slices.Concat(r.Query, names)
 	r.listParams = names
+	return r
+}
+
+// ForForms accepts empty query parameters, which a browser sends for the unused fields of a form.
+func (r Route) ForForms() Route {
+	r.forForms = true
 	return r
 }
 
@@ -214,6 +222,9 @@ func (c *Call) serve() error {
 	}
 	if r.servedBy != WithoutState { // Probes and scrapers may send any parameters.
 		c.Query, err = parseKnownQuery(c.Request().URL, r.Query, r.listParams)
+		if err == nil && !r.forForms {
+			err = c.RefuseEmptyParameters()
+		}
 		if err != nil {
 			return err
 		}

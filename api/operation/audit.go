@@ -117,7 +117,7 @@ const (
 // "caller" and "object".
 func auditFilter(c *httpserver.Call) (func(*fsmpb.Audit) bool, error) {
 	for name, maxLength := range map[string]int{"action": maxAction, "caller": maxFilter, "object": maxFilter} {
-		if v := c.Query.Get(name); c.Query.Has(name) && (v == "" || len(v) > maxLength) {
+		if len(c.Query.Get(name)) > maxLength {
 			return nil, problem.BadField(name, "expected 1 to %d bytes", maxLength)
 		}
 	}

@@ -29,7 +29,7 @@ func (s *Service) confirmRestore(c *httpserver.Call, body wire.RestoreWord) (htt
 	confirmation := &fsmpb.ConfirmRestore{
 		Number:            uint64(body.Number),
 		NoDeposits:        body.NoDeposits,
-		HoldDeposits:      body.HoldDeposits,
+		HoldDeposits:      true, // A new cluster cannot see what was ordered or imported after the backup.
 		KeepFeeRecipients: body.KeepFeeRecipients,
 		WaitMs:            uint64(s.quarantineAfterProof.Milliseconds()), //nolint:gosec // not negative
 	}

@@ -60,11 +60,6 @@ var filterParams = []string{"pool", "namespace", "pod", "key"}
 
 func filterOf(c *httpserver.Call) (Filter, error) {
 	f := Filter{Pool: c.Query.Get("pool"), Namespace: c.Query.Get("namespace"), Pod: c.Query.Get("pod")}
-	for _, name := range filterParams {
-		if c.Query.Has(name) && c.Query.Get(name) == "" {
-			return f, problem.BadField(name, "is empty: give it a value, or omit it")
-		}
-	}
 	if f.Pod != "" && f.Namespace == "" {
 		return f, problem.BadField("namespace", "is missing: a pod needs its namespace")
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/clouds"
 	"github.com/keysteward/keysteward/node/format"
 )
 
@@ -87,6 +88,23 @@ func (v *viewRequest) cloud() (any, error) {
 		p.TeamSizes = v.teamSizes(row.Path)
 	}
 	return p, nil
+}
+
+// NamespaceFate says what a termination would do. It is empty once one has begun, because each
+// cluster then shows what happened.
+func (p *cloudPage) NamespaceFate() string {
+	isUsable := func(c cloudCluster) bool { return c.Reason.Code != clouds.CodeNamespaceNotOwned }
+	switch {
+	case !fsm.IsUp(p.Cloud) && p.Cloud.GetState() != fsmpb.CloudState_CLOUD_STATE_CREATED:
+		return ""
+	case len(p.Clusters) > 0 && !slices.ContainsFunc(p.Clusters, isUsable):
+		return "The namespace is not this project's, and stays as it is"
+	case fsm.KeepsNamespace(p.Cloud):
+		return "The namespace is kept"
+	case p.Cloud.GetDeleteNamespace():
+		return "If Keysteward created the namespace, it is deleted with its volumes"
+	}
+	return "If Keysteward created the namespace, it is deleted unless it has volume claims"
 }
 
 // teamSizes asks the leader, because only the leader counts the members of teams. If there is no

@@ -4,14 +4,19 @@ import (
 	"cmp"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/internal/searchtext"
+	"github.com/keysteward/keysteward/api/restoreadvice"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/clouds"
+	"github.com/keysteward/keysteward/node/failpoint"
 )
 
 const pageClouds = 25
@@ -30,19 +35,43 @@ type cloudRow struct {
 	// Users are the users that the list names, and MoreUsers counts the others.
 	Users     []listedUser
 	MoreUsers int
-	// MainUser is the user whose kubeconfig the list offers.
-	MainUser               string
-	Changes                []wire.CloudChange
-	Actions                []wire.CloudAction
-	Cells                  map[string][]cloudCell
-	MayDownload, MayUpdate bool
+	Changes   []wire.CloudChange
+	Actions   []wire.CloudAction
+	Cells     map[string][]cloudCell
+	MayUpdate bool
+	// Dispute says how to end the cloud's dispute, if it has one.
+	Dispute string
+	// Download is set if the cloud has one user, and is ready in all its clusters.
+	Download *download
+	// HasDownloads is set if the cloud has several users, and its page offers a kubeconfig.
+	HasDownloads bool
+}
+
+// download is the link to a kubeconfig. It always names the user, because the API would otherwise
+// answer with the private key of the cloud's first user.
+type download struct{ Address, File, User, Cloud, Reference string }
+
+// downloadOf returns the link for one cluster reference, or for all if that is empty.
+func (r cloudRow) downloadOf(user, reference string) *download {
+	d := &download{
+		Address: r.Path, File: "kubeconfig-" + strings.ReplaceAll(r.Name, "/", "-") + "-" + user,
+		User: user, Cloud: r.Name, Reference: reference,
+	}
+	if reference != "" {
+		d.Address += "/cluster-references/" + reference
+		d.File += "-" + reference
+	}
+	d.Address += "/kubeconfig?user=" + url.QueryEscape(user)
+	d.File += ".yaml"
+	return d
 }
 
 type cloudCell struct {
 	wire.CloudClusterStatus
 
-	Status      statusLabel
-	MayDownload bool
+	Status statusLabel
+	// Downloads has the kubeconfigs that are ready, by user.
+	Downloads map[string]*download
 }
 
 type clusterRow struct {
@@ -107,7 +136,6 @@ func (v *viewRequest) cloudRow(k *fsmpb.LogicalCloud) (cloudRow, error) {
 		Name:      project + "/" + name,
 		Path:      "/v2/projects/" + project + "/logical-clouds/" + name,
 		Namespace: k.GetNamespace(),
-		MainUser:  fsm.PlannedSettings(k).GetUsers()[0].GetName(),
 		Cells:     make(map[string][]cloudCell),
 	}
 	var s wire.LogicalCloudStatus
@@ -117,12 +145,12 @@ func (v *viewRequest) cloudRow(k *fsmpb.LogicalCloud) (cloudRow, error) {
 	row.State = string(s.State)
 	row.Changes = s.PendingChanges
 	row.Actions = s.Actions
-	// Downloading a kubeconfig needs the same roles as an update.
-	mayDownload := v.May("update") && !k.GetAdmin()
 	ready := len(s.Clusters) > 0
 	failed := false
+	hasDownloads := false
 	for _, c := range s.Clusters {
-		cell := cloudCell{c, cellStatus(c), mayDownload && c.Ready}
+		cell := cloudCell{c, cellStatus(c), v.downloadsIn(row, k, c.Reference)}
+		hasDownloads = hasDownloads || len(cell.Downloads) > 0
 		column := c.ClusterProvider + "/" + c.Cluster
 		row.Cells[column] = append(row.Cells[column], cell)
 		// A Kubernetes cluster from which the cloud has been removed does not affect whether the
@@ -132,9 +160,32 @@ func (v *viewRequest) cloudRow(k *fsmpb.LogicalCloud) (cloudRow, error) {
 		ready = ready && (c.Ready || left)
 		failed = failed || cell.Status.Shape == "bad"
 	}
-	row.MayUpdate = v.May("update") && fsm.IsUp(k) && (failed || len(row.Changes) > 0)
-	row.MayDownload = mayDownload && ready
+	if k.GetDisputed() != nil {
+		row.Dispute = restoreadvice.DisputedCloud(project, name)
+	}
+	row.MayUpdate = v.May("update") && fsm.IsUp(k) && row.Dispute == "" && (failed || len(row.Changes) > 0)
+	users := fsm.PlannedSettings(k).GetUsers()
+	// A user who is not applied yet counts too, because the list names her.
+	row.HasDownloads = hasDownloads && len(usersOf(k, searchtext.Search{})) > 1
+	if hasDownloads && ready && !row.HasDownloads {
+		row.Download = row.downloadOf(users[0].GetName(), "")
+	}
 	return row, nil
+}
+
+func (v *viewRequest) downloadsIn(row cloudRow, k *fsmpb.LogicalCloud, reference string) map[string]*download {
+	main := v.state.Certificate(k.GetProject(), k.GetMetadata().GetName(), reference)
+	// Downloading a kubeconfig needs the same roles as an update.
+	if !v.May("update") || main == nil {
+		return nil
+	}
+	downloads := make(map[string]*download)
+	for _, u := range fsm.PlannedSettings(k).GetUsers() {
+		if clouds.IsReadyFor(v.state, main, u, failpoint.Now()) {
+			downloads[u.GetName()] = row.downloadOf(u.GetName(), reference)
+		}
+	}
+	return downloads
 }
 
 func cellStatus(c wire.CloudClusterStatus) statusLabel {
@@ -144,6 +195,8 @@ func cellStatus(c wire.CloudClusterStatus) statusLabel {
 		return statusLabel{"wait", "Not checked yet"}
 	case c.Step == wire.CloudStepReady && !c.Ready, c.Reason.Code == "expired":
 		return statusLabel{"bad", codeToWords(c.Reason.Code)}
+	case c.Step == wire.CloudStepApply && c.Reason.Code != "":
+		return statusLabel{"warn", "Blocked"}
 	case c.Reason.Code != "" && s.Shape != "bad":
 		s.Shape = "warn"
 	}

@@ -31,9 +31,6 @@ func (v *viewRequest) CSVLink() string {
 
 // downloadCSV sends all keys that match the search as CSV, without pagination.
 func (s *Service) downloadCSV(c *httpserver.Call) (httpserver.Answer, error) {
-	if err := refuseEmptyFilters(c, searchParameters); err != nil {
-		return httpserver.Answer{}, err
-	}
 	if by := c.Query.Get("by"); by != "" && by != "key" && by != "pod" {
 		return httpserver.Answer{}, problem.BadField("by", "%s is neither key nor pod", problem.Quote(by))
 	}

@@ -134,7 +134,7 @@ func (v *viewRequest) WaitsFor(state fsmpb.DepositState) statusLabel {
 	code := waiting.Code(v.state.DepositStatus().GetCode())
 	signed := state != fsmpb.DepositState_DEPOSIT_STATE_PLANNED
 	beforeSigning := code == waiting.InsufficientFunds || code == waiting.DailyLimit ||
-		code == waiting.DepositsOff || code == waiting.BeforeIzar
+		code == waiting.DepositsOff || code == waiting.BeforeIzar || code == waiting.AdoptedKeys
 	switch {
 	case state == fsmpb.DepositState_DEPOSIT_STATE_FINAL:
 		return statusLabel{}

@@ -19,6 +19,17 @@ type dialogForm struct {
 	Form           url.Values
 }
 
+// Chosen returns the value of the radio button that is checked: the person's own after a refusal,
+// and otherwise the first.
+func (f dialogForm) Chosen() string {
+	for _, c := range f.Choices {
+		if c.Value == f.Form.Get("choice") && !c.Disabled {
+			return c.Value
+		}
+	}
+	return f.Choices[0].Value
+}
+
 func (s *Service) openDialog(c *httpserver.Call) (*action.Dialog, error) {
 	o := s.cfg.Overview.Overview(c.Caller)
 	return action.Open(c.Param("action"), action.Request{

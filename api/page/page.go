@@ -80,16 +80,16 @@ func (s *Service) Routes() []httpserver.Route {
 	routes := []httpserver.Route{
 		op(get, "/", httpserver.Public, withoutState, redirectHome),
 		op(get, "/assignments", assignmentReaders.WithSessions(), httpserver.StaleReads,
-			s.serveAssignments, viewParameters...),
+			s.serveAssignments, viewParameters...).ForForms(),
 		op(get, "/allocations", assignmentReaders.WithSessions(), httpserver.StaleReads,
-			s.serveAssignments, viewParameters...),
+			s.serveAssignments, viewParameters...).ForForms(),
 		op(get, "/assignments.csv", readers.WithSessions(), localState, s.downloadCSV, searchParameters...),
-		op(get, "/ui/{view}", visitors.WithSessions(), localState, s.namedView, viewParameters...),
+		op(get, "/ui/{view}", visitors.WithSessions(), localState, s.namedView, viewParameters...).ForForms(),
 		op(get, ownCloudsPath, people.WithSessions(), localState, s.showOwnClouds),
-		op(get, "/actions/{action}", changers.WithSessions(), localState, s.showDialog, "object"),
-		op(post, "/actions/{action}", changers.WithSessions(), localState, s.submitDialog, "object"),
+		op(get, "/actions/{action}", changers.WithSessions(), localState, s.showDialog, "object").ForForms(),
+		op(post, "/actions/{action}", changers.WithSessions(), localState, s.submitDialog, "object").ForForms(),
 		op(get, "/static/{file}", httpserver.Public, withoutState, staticFile),
-		op(get, "/sign-in", httpserver.Public, localState, s.showSignIn, "next", "error"),
+		op(get, "/sign-in", httpserver.Public, localState, s.showSignIn, "next", "error").ForForms(),
 		op(post, "/sign-in", httpserver.Public, localState, s.signIn),
 		op(get, commandLinePath, people.WithSessions(), localState, showConfirmation, attemptParameters...),
 		op(post, commandLinePath, people.WithSessions(), localState, s.confirmCommandLine, attemptParameters...),
@@ -118,8 +118,7 @@ func (s *Service) serveAssignments(c *httpserver.Call) (httpserver.Answer, error
 			return httpserver.Answer{}, problem.BadField(name, "only for Accept: text/html")
 		}
 	}
-	// An empty pool selects all pools, as in the other lists of the API.
-	if err := refuseEmptyFilters(c, []string{"q", "ns"}); err != nil {
+	if err := c.RefuseEmptyParameters(); err != nil {
 		return httpserver.Answer{}, err
 	}
 	return validators.SearchAssignments(c, s.newSearch(c, false).holdings)

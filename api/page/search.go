@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/keysteward/keysteward/api/httpserver"
-	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/api/internal/searchtext"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -35,16 +34,6 @@ type search struct {
 const silentFilter = "silent"
 
 var searchParameters = []string{"q", "ns", "pool", "state", "health", "by"}
-
-// refuseEmptyFilters keeps a script's unset variable from selecting all keys.
-func refuseEmptyFilters(c *httpserver.Call, names []string) error {
-	for _, name := range names {
-		if c.Query.Has(name) && strings.TrimSpace(c.Query.Get(name)) == "" {
-			return problem.BadField(name, "empty, so all keys would match: give it a value, or omit the parameter")
-		}
-	}
-	return nil
-}
 
 // newSearch reads the parameters. onPage is false if a script may act on the result: its number is
 // a validator index, and must not find another key by its digits.

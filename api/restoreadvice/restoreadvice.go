@@ -18,9 +18,6 @@ func Undecided(pools []string, refused wire.RestoreWord) string {
 		names += fmt.Sprintf(" and %d more", more)
 	}
 	command := "keysteward restore confirm --validators-stopped --wait"
-	if refused.HoldDeposits {
-		command += " --hold-deposits"
-	}
 	if refused.NoDeposits {
 		command += " --no-deposits-made"
 	}
@@ -31,5 +28,16 @@ func Undecided(pools []string, refused wire.RestoreWord) string {
 		"the fee recipient of pool %s is disputed: compare the addresses in keysteward restore status. Then run \"%s --keep-fee-recipients\" for those from before the restore, or \"%[2]s --revert-fee-recipients\" for the backup's. To choose for one pool, apply its file first",
 		names,
 		command,
+	)
+}
+
+// DisputedCloud names the two ways to end the dispute of a logical cloud.
+func DisputedCloud(project, cloud string) string {
+	return fmt.Sprintf(
+		"logical cloud %s/%s is disputed since a restore, which has withheld some of the backup's rights. "+
+			"To keep your later changes, run keysteward apply with the cloud's present file. "+
+			"To bring back the backup's rights, run keysteward restore accept %[1]s/%[2]s",
+		project,
+		cloud,
 	)
 }

@@ -33,3 +33,13 @@ func TestAdoptedKeyIsQuarantined(t *testing.T) {
 	require.Equal(t, wire.KeyStateFree, h.key(secret).State)
 	require.Equal(t, []string{public.String()}, read[wire.Allocation](t, h.allocate("web-0", "uid-1", 1, "")).Keys)
 }
+
+func TestPodLearnsThatDepositsWaitForAdoptedKeys(t *testing.T) {
+	t.Parallel()
+	h := seeded(t)
+	h.node.RaiseFeatureLevel()
+	h.node.AdoptKey(testSeed(), 2)
+	reason := read[wire.PendingAllocation](t, h.allocate("web-0", "uid-1", 1, "")).Reason
+	require.Equal(t, "adopted-keys", reason.Code)
+	require.Regexp(t, "keys confirm-stopped.*keys retire", reason.Detail)
+}

@@ -2,6 +2,7 @@ package servertest
 
 import (
 	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -103,8 +104,39 @@ func TestLimitedCallersCannotLowerPodSecurity(t *testing.T) {
 	require.Equal(t, http.StatusForbidden, h.changeCloud(level("privileged"), limited))
 	require.Equal(t, http.StatusOK, h.changeCloud(level("baseline")))
 	require.Equal(t, http.StatusOK, h.changeCloud(level("baseline"), limited))
-	require.Equal(t, http.StatusForbidden, h.changeCloud(`"labels":{"a":"b"}`, limited))
+	require.Equal(t, http.StatusOK, h.changeCloud(`"labels":{"a":"b"}`, limited))
+	require.Equal(t, map[string]string{"a": "b", wire.PodSecurityEnforce: "baseline"}, h.cloud().GetLabels())
+	require.Equal(t, http.StatusForbidden, h.changeCloud(level("none"), limited))
 	require.Equal(t, http.StatusOK, h.changeCloud(level("restricted"), limited))
+}
+
+func TestCloudOfALimitedCallerGetsTheDefaultLevel(t *testing.T) {
+	t.Parallel()
+	h := liveCloud(t)
+	limited := h.limitedToken(access.RoleOperator, nil, []string{"p"})
+	require.Equal(t, http.StatusOK, h.changeCloud(`"labels":{}`, limited))
+	require.Empty(t, h.cloud().GetLabels(), "an existing cloud does not change")
+
+	const (
+		clouds = "/v2/projects/p/logical-clouds"
+		none   = cloudWith + `"labels":{"pod-security.kubernetes.io/enforce":"none"}}}`
+		plain  = cloudWith + `"labels":{}}}`
+	)
+	labelsAfter := func(w *httptest.ResponseRecorder) map[string]string {
+		require.Less(t, w.Code, http.StatusMultipleChoices, w.Body)
+		return read[wire.LogicalCloud](t, w).Spec.Labels
+	}
+	byDefault := map[string]string{wire.PodSecurityDefault: "restricted"}
+	require.Equal(t, http.StatusForbidden, h.do("", http.MethodPost, clouds, none, limited).Code)
+	require.Equal(t, byDefault, labelsAfter(h.do("", http.MethodPost, clouds, plain, limited)))
+	require.Equal(t, byDefault, labelsAfter(h.do("", http.MethodPut, clouds+"/new", plain, limited)))
+	require.Equal(
+		t,
+		byDefault,
+		labelsAfter(h.do("", http.MethodPut, clouds+"/new", h.get(clouds+"/new").Body.String(), limited)),
+	)
+	require.Equal(t, http.StatusForbidden, h.do("", http.MethodPut, clouds+"/new", none, limited).Code)
+	require.Empty(t, labelsAfter(h.do(access.RoleAdmin, http.MethodPut, clouds+"/new", none)))
 }
 
 func TestInvalidCloudMembersAreRejected(t *testing.T) {

@@ -37,3 +37,13 @@ func TestCSVHasNoKeyByAccident(t *testing.T) {
 	assert.True(t, strings.HasPrefix(waiting, "pubkey,"), waiting)
 	assert.NotContains(t, waiting, key, "it is in use")
 }
+
+func TestCSVOfAPodHasNoPodWithALongerNumber(t *testing.T) {
+	t.Parallel()
+	h := seeded(t)
+	one, ten := h.assignKeys("validator-1", "a", 1).Keys[0], h.assignKeys("validator-10", "b", 1).Keys[0]
+	for _, target := range []string{"/assignments.csv?by=pod&q=default/validator-1", "/assignments?q=validator-1"} {
+		assert.Contains(t, h.get(target).Body.String(), one, target)
+		assert.NotContains(t, h.get(target).Body.String(), ten, target)
+	}
+}

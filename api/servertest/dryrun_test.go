@@ -13,7 +13,8 @@ import (
 
 const dryRunOfNodes = `{"clouds":[{"project":"p",` +
 	`"name":"c","action":"update","changes":[{"method":"POST","kind":"permission",` +
-	`"name":"nodes","body":{"metadata":{"name":"nodes"},"spec":{"resources":["nodes"],"verbs":["get"]}}}]}]}`
+	`"name":"nodes","body":{"metadata":{"name":"nodes"},"spec":{"namespace":"",` +
+	`"resources":["nodes"],"verbs":["get"]}}}]}]}`
 
 func TestDryRunChangesNothingAndKeepsLimits(t *testing.T) {
 	t.Parallel()

@@ -47,7 +47,7 @@ var unsafeIfEmpty = []struct{ schema, fields, request, body string }{
 	{"ConnectionTLS", "ca", "POST /v2/cluster-providers", `{"metadata":{"name":"new"},"spec":{"rsync":{"tls":{%s}}}}`},
 	{
 		"UserPermissionSpec", "resourceNames users groups", "POST " + cloudUnderTest + "/user-permissions",
-		`{"metadata":{"name":"new"},"spec":{"resources":["pods"],"verbs":["get"],%s}}`,
+		`{"metadata":{"name":"new"},"spec":{"namespace":"ns","resources":["pods"],"verbs":["get"],%s}}`,
 	},
 }
 
@@ -99,6 +99,7 @@ var mayBeEmpty = map[string]string{
 	"Retirements":      "force",
 	"RsyncConnection":  "etcdPassword etcdTls etcdUser tls",
 	"SealKeyID":        "force",
+	"SealedSeed":       "generated",
 	"SignedByKey":      "signing_root",
 	"StakeOperation":   "amountGwei target",
 	"StoppedKey":       "named withoutChainCheck withoutDeposit",
@@ -214,8 +215,13 @@ func TestEmptyValuesKeepPodSecurityAndSignIn(t *testing.T) {
 	h := liveCloud(t)
 	require.Equal(t, http.StatusOK, h.changeCloud(`"labels":null`))
 	require.Equal(t, http.StatusOK, h.changeCloud(`"labels":{"pod-security.kubernetes.io/enforce":"restricted"}`))
-	assert.Equal(t, http.StatusBadRequest, h.changeCloud(`"labels":null`))
-	assert.Equal(t, http.StatusBadRequest, h.changeCloud(`"labels":{}`))
+	for _, labels := range []string{`null`, `{}`, `{"team":"a"}`} {
+		require.Equal(t, http.StatusOK, h.changeCloud(`"labels":`+labels))
+		assert.Equal(t, "restricted", h.cloud().GetLabels()[wire.PodSecurityEnforce], labels)
+	}
+	assert.Equal(t, http.StatusBadRequest, h.changeCloud(`"labels":{"pod-security.kubernetes.io/enforce":""}`))
+	require.Equal(t, http.StatusOK, h.changeCloud(`"labels":{"pod-security.kubernetes.io/enforce":"none"}`))
+	assert.Empty(t, h.cloud().GetLabels())
 	w := h.do(access.RoleAdmin, http.MethodPost, "/v2/projects/p/logical-clouds", cloudWith+`"identities":null}}`)
 	assert.Contains(t, w.Body.String(), "identities: empty, so ")
 	h.createAsAdmin("/v2/projects/p/logical-clouds", cloudWith+`"identities":{}}}`)
@@ -232,4 +238,31 @@ func TestEmptyFiltersDoNotSelectAllKeys(t *testing.T) {
 	}
 	page := h.get("/assignments?q=+&ns=default&pool=", func(r *http.Request) { r.Header.Set("Accept", "text/html") })
 	assert.Contains(t, page.Body.String(), `href="/assignments.csv?by=pod&amp;ns=default"`)
+}
+
+func TestEmptyParameterSelectsNothing(t *testing.T) {
+	t.Parallel()
+	h := liveCloud(t)
+	for _, target := range []string{
+		"/v1/keys?pool=", "/v1/keys?pod=", "/v1/allocations?pool=", "/v1/deposits?pool=+", "/assignments?pool=",
+		"/v1/pq/validators?pool=", "/v2/cluster-providers/cp/clusters?label=", cloudUnderTest + "/kubeconfig?user=",
+		cloudUnderTest + "/status?resource=a&resource=",
+	} {
+		w := h.do(access.RoleAdmin, http.MethodGet, target, "")
+		assert.Equal(t, http.StatusBadRequest, w.Code, target)
+		assert.Contains(t, w.Body.String(), "empty: give it a value", target)
+	}
+	assert.Equal(t, http.StatusOK, h.get(cloudUnderTest+"/status?clusters&resources").Code, "as in EMCO")
+}
+
+func TestPermissionIsClusterWideOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	h := liveCloud(t)
+	const path = cloudUnderTest + "/user-permissions"
+	for _, namespace := range []string{"", `"namespace":null,`} {
+		body := `{"metadata":{"name":"new"},"spec":{` + namespace + `"resources":["secrets"],"verbs":["get"]}}`
+		requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, path, body),
+			http.StatusBadRequest, problem.InvalidField, "spec.namespace")
+	}
+	h.createAsAdmin(path, permission("new", ""))
 }

@@ -194,12 +194,12 @@ func (s *fakeSealer) Secrets(ctx context.Context, list []*fsmpb.Key) ([]*validat
 }
 
 func (s *fakeSealer) InstallSeed(
-	ctx context.Context, seed *validator.Seed, caller *fsmpb.Caller, requestID string,
+	ctx context.Context, seed *validator.Seed, generated bool, caller *fsmpb.Caller, requestID string,
 ) error {
 	s.mu.Lock()
 	s.by = caller
 	s.mu.Unlock()
-	return s.Sealer.InstallSeed(ctx, seed, caller, requestID)
+	return s.Sealer.InstallSeed(ctx, seed, generated, caller, requestID)
 }
 
 func (s *fakeSealer) Sealed() (string, bool) {

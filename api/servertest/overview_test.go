@@ -177,8 +177,8 @@ func TestAttentionToClouds(t *testing.T) {
 		}
 		h.advance(time.Minute)
 		h.requireAttention("kubernetes-credential cloud-failed kubernetes-cluster")
-		require.Equal(h, failed,
-			h.requireAttention("cloud-failed", h.limitedToken(access.RoleViewer, nil, []string{"p"})))
+		own := h.limitedToken(access.RoleViewer, nil, []string{"p"})
+		require.Equal(h, failed, h.requireAttention("cloud-failed kubernetes-cluster", own)[:1])
 		other := h.limitedToken(access.RoleViewer, nil, []string{"other"})
 		h.requireAttention("", other)
 		require.Empty(h, h.overview(other).Clouds.Counts)

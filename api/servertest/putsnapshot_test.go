@@ -83,7 +83,7 @@ func TestRestoreReplacesTheState(t *testing.T) {
 func TestRestoreNamesTheKeysThatItDiscardsOrPauses(t *testing.T) {
 	t.Parallel()
 	h, v, _ := restorable(t)
-	h.propose(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.GateLevel}))
+	h.propose(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.HoldLevel}))
 	retired := h.assignKeys("web", "u1", 1).Keys[0]
 	_, file := h.verifiedBackup(v, "/v1/snapshot")
 	h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/"+retired+"/retire",

@@ -29,7 +29,7 @@ func (n *fakeNode) restored(removedKEKs ...string) {
 		panic(err)
 	}
 	sum := sha256.Sum256(b.Bytes())
-	n.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: 1}))
+	n.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.HoldLevel}))
 	n.Must(fsmpb.NewCommand(&fsmpb.StageRestore{RestoreId: "r", Data: b.Bytes()}))
 	n.Must(&fsmpb.Command{
 		Caller: &fsmpb.Caller{Name: "the-admin", Role: "admin"}, WallMs: time.Now().UnixMilli(),

@@ -10,9 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/api"
+	"github.com/keysteward/keysteward/node/clouds"
 )
 
 func TestRestoreNamesItsDisputes(t *testing.T) {
@@ -181,4 +184,39 @@ func TestRestoreAdvisesNoFeeRecipientOfUnknownAge(t *testing.T) {
 	require.Equal(t, []string{"acme"}, status.UnorderedFeeRecipients)
 	h.admin(http.MethodPost, "/v1/restore/confirm", `{"number":2,"validatorsStopped":true,"noDeposits":true}`,
 		http.StatusConflict)
+}
+
+func TestDisputedCloudIsAppliedOnlyAfterADecision(t *testing.T) {
+	t.Parallel()
+	for action, withdraw := range map[string]func(*harness){
+		"update": func(h *harness) {
+			h.admin(http.MethodDelete, cloudUnderTest+"/user-permissions/more", "", http.StatusNoContent)
+			h.act("update")
+		},
+		"instantiate": func(h *harness) { h.act("terminate") },
+	} {
+		h, v, _ := restorable(t)
+		h.change(func(c *api.Config) { c.Clouds = clouds.NewSecrets(v, h.node) })
+		h.withCloud()
+		h.createAsAdmin(cloudUnderTest+"/user-permissions", permission("more", "other"))
+		h.act("instantiate")
+		_, file := h.verifiedBackup(v, "/v1/snapshot")
+		withdraw(h)
+		require.Equal(t, http.StatusOK, h.restore(file, "?forceOlder=true").Code)
+		h.node.Must(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: "node-a"}))
+		h.admin(http.MethodPost, "/v1/restore/confirm", confirmWithHold, http.StatusNoContent)
+		for _, reference := range []string{"r1", "r2"} {
+			if action == "instantiate" {
+				h.observeCertificate(reference, fsmpb.CertificateObservation_KIND_REMOVED)
+			}
+		}
+
+		refused := h.do(access.RoleAdmin, http.MethodPost, cloudUnderTest+"/"+action, "")
+		require.Regexp(t, "keysteward apply .* keysteward restore accept p/c",
+			requireProblem(t, refused, http.StatusConflict, problem.Disputed, "").Detail)
+		page := h.pageText("/ui/clouds?open=p/c", withBearer(h.tokens[access.RoleAdmin]))
+		require.NotContains(t, page, "/actions/update")
+		h.act(action + "?endDispute=true")
+		require.Nil(t, h.cloud().GetDisputed())
+	}
 }

@@ -65,16 +65,19 @@ func TestHeldPaymentsAreShownBeforeTheyResume(t *testing.T) {
 	require.False(t, h.node.View().PaymentsHeld())
 }
 
-func TestSecondRestoreConfirmationCannotAddAHold(t *testing.T) {
+func TestEveryConfirmationHoldsPayments(t *testing.T) {
 	t.Parallel()
-	for first, status := range map[string]int{
-		confirmWithHold: http.StatusNoContent,
-		`{"number":1,"validatorsStopped":true,"noDeposits":true}`: http.StatusConflict,
-	} {
-		h := seeded(t)
-		h.node.RaiseFeatureLevel()
-		h.node.restored()
-		h.admin(http.MethodPost, "/v1/restore/confirm", first, http.StatusNoContent)
-		h.admin(http.MethodPost, "/v1/restore/confirm", confirmWithHold, status)
-	}
+	const plain = `{"number":1,"validatorsStopped":true,"noDeposits":true}`
+	h := seeded(t)
+	h.node.RaiseFeatureLevel()
+	h.node.restored()
+	h.admin(http.MethodPost, "/v1/restore/confirm", plain, http.StatusNoContent)
+	require.True(t, h.node.View().PaymentsHeld())
+
+	account := &fsmpb.Account{ChainId: 9, Address: bytes.Repeat([]byte{7}, 20), GenesisHash: make([]byte, 32)}
+	h.node.Must(fsmpb.NewCommand(&fsmpb.OpenAccount{Account: account}))
+	h.node.Must(fsmpb.NewCommand(&fsmpb.ResumeDeposits{ChainId: 9, Account: account.GetAddress()}))
+	h.admin(http.MethodPost, "/v1/restore/confirm", plain, http.StatusNoContent)
+	h.admin(http.MethodPost, "/v1/restore/confirm", confirmWithHold, http.StatusConflict)
+	require.False(t, h.node.View().PaymentsHeld(), "a late repetition undoes no resume")
 }

@@ -70,7 +70,7 @@ func TestUserDoesNotGetTheDefaultUsersKey(t *testing.T) {
 	joe := withBearer(h.userToken(access.RoleOperator, cloudUnderTest, `,"user":"joe"`))
 	for query, want := range map[string]int{
 		"":           http.StatusAccepted,
-		"?user=":     http.StatusAccepted,
+		"?user=":     http.StatusBadRequest,
 		"?user=jane": http.StatusForbidden,
 	} {
 		require.Equal(t, want, h.do("", http.MethodGet, cloudUnderTest+"/kubeconfig"+query, "", joe).Code,

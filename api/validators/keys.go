@@ -33,10 +33,7 @@ func (s *Service) listKeys(c *httpserver.Call) (httpserver.Answer, error) {
 	if byIndex && err != nil {
 		return httpserver.Answer{}, problem.BadField("validatorIndex", "expected a number from 0")
 	}
-	hasPod, err := podFilter(c)
-	if err != nil {
-		return httpserver.Answer{}, err
-	}
+	hasPod := podFilter(c)
 	matches := func(k *fsmpb.Key) bool {
 		if byIndex && (k.GetValidatorIndex() != index || k.GetValidatorStatus() == "") {
 			return false
@@ -126,10 +123,7 @@ func (s *Service) listDeposits(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	hasPod, err := podFilter(c)
-	if err != nil {
-		return httpserver.Answer{}, err
-	}
+	hasPod := podFilter(c)
 	view := c.View
 	matches := func(d *fsmpb.Deposit) bool {
 		return (state == "" || string(state) == depositState(d.GetState())) && hasPod(view.Key(d.GetPubkey()))

@@ -29,6 +29,7 @@ const (
 	reasonPoolEmpty   = "pool-empty"
 	reasonPaused      = "paused"
 
+	reasonAdoptedKeys    = string(waiting.AdoptedKeys)
 	reasonRecentlySigned = "recently-signed"
 )
 
@@ -42,7 +43,7 @@ func pendingStatus(view *fsm.View, c *access.Caller, body allocationBody) wire.P
 	}
 	p := PendingOf(view, c, r)
 	waitsForIzar := body.command.GetAllocate().GetAcceptsFewer() || body.command.GetAllocateToSigner().GetAcceptsFewer()
-	comesFirst := slices.Contains([]string{reasonOtherUID, reasonPaused}, p.Reason.Code)
+	comesFirst := slices.Contains([]string{reasonOtherUID, reasonPaused, reasonAdoptedKeys}, p.Reason.Code)
 	if waitsForIzar && view.NeedsDeposit(r) && !comesFirst {
 		// The deposit status names any other obstacle first, but this one outlasts them.
 		detail := "no keys are bought, because " + izar.Explanation + keptKeysText(view, r)
@@ -52,23 +53,7 @@ func pendingStatus(view *fsm.View, c *access.Caller, body allocationBody) wire.P
 		p.Reason = wire.Reason{Code: string(waiting.BeforeIzar), Detail: detail, Since: p.Since}
 		return p
 	}
-	if (p.Depositing > 0 || p.Reason.Code == reasonGenerating) && hasUnconfirmedAdoptedKeys(view) {
-		p.Reason.Detail += "; warning: the cluster is paying for new keys, " +
-			"although adopted keys are waiting for keysteward keys confirm-stopped"
-	}
 	return p
-}
-
-// hasUnconfirmedAdoptedKeys reports whether a key whose deposit was found on the chain waits for an
-// operator to confirm that no other validator uses it. Requests wait for such a key only after a
-// restore.
-func hasUnconfirmedAdoptedKeys(view *fsm.View) bool {
-	for k := range view.QuarantinedWithoutPod() {
-		if k.GetAdopted() != nil && !k.GetReturned() && k.GetProof() == nil {
-			return true
-		}
-	}
-	return false
 }
 
 // PendingOf converts a stored request for keys to the form in which the API shows it to the caller.
@@ -143,9 +128,15 @@ func reasonCode(view *fsm.View, r *fsmpb.Request) string {
 	if status == string(waiting.BeforeIzar) && !view.NeedsDeposit(r) {
 		status = "" // That reason lasts for weeks, and signed deposits continue.
 	}
+	if status == reasonAdoptedKeys {
+		status = "" // It may concern only other pools.
+	}
+	heldBack := view.AdoptionHold(r.GetPool()) != fsm.NoAdoptionHold && view.NeedsDeposit(r)
 	switch {
 	case r.GetBlocked():
 		return reasonOtherUID
+	case heldBack && status != string(waiting.Stopped):
+		return reasonAdoptedKeys
 	case lacks && int(r.GetReady()) == len(r.GetReserved()) && view.AwaitedPause(r.GetPool()) != nil:
 		return reasonPaused
 	case lacks && int(r.GetReady()) == len(r.GetReserved()) && view.AwaitsConfirmation(r) && view.IsCovered(r):
@@ -191,6 +182,8 @@ func reasonFor(
 		reason.Detail = fmt.Sprintf("pool %s lacks %s: %s",
 			view.PoolName(r.GetPool()), format.Plural(p.Missing, "free key"),
 			whyUnpaid(view.PoolByID(r.GetPool())))
+	case reasonAdoptedKeys:
+		reason.Detail = waiting.ForAdoptedKeys(view.AdoptionHold(r.GetPool())).Detail
 	case reasonSeedMissing:
 		reason.Detail = "the cluster has no seed: run keysteward init"
 	case reasonGenerating:

@@ -20,9 +20,11 @@ func (s *Service) getSeed(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(wire.SeedStatus{
 		ClusterID: view.Meta().GetClusterId(), Installed: secret != nil,
 		Fingerprint: secret.GetFingerprint(), Recipient: s.seedRecipient, GenesisUnseen: s.cfg.GenesisUnseen,
-		DepositsUnseen: s.cfg.DepositsUnseen,
+		DepositsUnseen: s.cfg.DepositsUnseen, AcceptsGenerated: acceptsGenerated(view),
 	}), nil
 }
+
+func acceptsGenerated(view *fsm.View) bool { return view.Meta().GetFeatureLevel() >= fsm.ReturnLevel }
 
 // putSeed decrypts the seed from the request, and passes it to the sealer, which encrypts it again
 // and stores it. The state machine accepts the seed only if the cluster has no seed, or has the
@@ -46,7 +48,8 @@ func (s *Service) putSeed(c *httpserver.Call, body wire.SealedSeed) (httpserver.
 		return httpserver.Answer{}, problem.BadField("sealed", "%v", err)
 	}
 	defer seed.Zero()
-	if err := s.cfg.Sealer.InstallSeed(c.Context(), seed, c.Caller.Proto(), c.RequestID()); err != nil {
+	generated := body.Generated && acceptsGenerated(c.Node().View())
+	if err := s.cfg.Sealer.InstallSeed(c.Context(), seed, generated, c.Caller.Proto(), c.RequestID()); err != nil {
 		return httpserver.Answer{}, err
 	}
 	return httpserver.Answer{Status: http.StatusNoContent}, nil

@@ -63,7 +63,7 @@ type Sealer interface {
 		ctx context.Context, c *fsmpb.ImportPQKey, seed *leanxmss.AccountSeed, caller *fsmpb.Caller, requestID string,
 	) error
 	// InstallSeed encrypts the seed and proposes to store it on behalf of the caller.
-	InstallSeed(ctx context.Context, seed *validator.Seed, caller *fsmpb.Caller, requestID string) error
+	InstallSeed(ctx context.Context, seed *validator.Seed, generated bool, caller *fsmpb.Caller, requestID string) error
 	// Sealed reports whether the node is sealed, and why.
 	Sealed() (reason string, sealed bool)
 }

@@ -2002,7 +2002,7 @@ type Allocation struct {
 	// State `resting` means that the keys are quarantined.
 	State AllocationState `json:"state"`
 
-	// UnboughtKeys Only in the answer to a request for keys: the keys that were subtracted from it, because the cluster does not buy them. Deposits wait for the Izar fork, or another pod has taken the key of a pod with lost keys.
+	// UnboughtKeys Only in the answer to a request for keys: the keys that were subtracted from it, because the cluster does not buy them. Deposits wait for the Izar fork or for adopted keys, or another pod has taken the key of a pod with lost keys.
 	UnboughtKeys int `json:"unboughtKeys,omitempty,omitzero"`
 }
 
@@ -2455,6 +2455,9 @@ type CloudClusterStatus struct {
 	// Connectivity Available, Retrying or Unknown.
 	Connectivity string `json:"connectivity,omitempty,omitzero"`
 
+	// NamespaceOutcome After a removal: `deleted`, or `not-owned` if the namespace stays because Keysteward did not create it for the project. Absent if `remarks` says why it was kept, and for removals before feature level 15.
+	NamespaceOutcome string `json:"namespaceOutcome,omitempty,omitzero"`
+
 	// Ready Whether all users have a valid credential, everything is applied, and the API server answers.
 	Ready bool `json:"ready"`
 
@@ -2482,10 +2485,10 @@ type CloudFigures struct {
 	// Counts Logical clouds by CloudState.
 	Counts map[string]int64 `json:"counts"`
 
-	// Kubeconfigs Pairs of an instantiated cloud and a Kubernetes cluster.
+	// Kubeconfigs One for each user of an instantiated cloud in each of its Kubernetes clusters.
 	Kubeconfigs int `json:"kubeconfigs"`
 
-	// Ready Those with a valid certificate.
+	// Ready Those that work: the user has a credential, the cloud is applied, and the API server answers.
 	Ready int `json:"ready"`
 }
 
@@ -3894,6 +3897,9 @@ type LogicalCloudSpec struct {
 	KeyAlgorithm KeyAlgorithm `json:"keyAlgorithm,omitempty,omitzero"`
 
 	// Labels Kubernetes labels of the namespace, not in `kubernetes.io` or `keysteward.io`, except those of `pod-security.kubernetes.io`.
+	// A request without `pod-security.kubernetes.io/enforce` keeps the stored level, and the value `none` removes it.
+	// If a caller with limits creates a cloud without a level, the server adds `keysteward.io/default-pod-security: restricted`:
+	// a namespace that Keysteward creates then starts at `restricted`, and one that exists keeps its level.
 	Labels map[string]string `json:"labels,omitempty,omitzero"`
 
 	// Level The default is "1". A cloud of level "0" only names clusters: it changes nothing in them, and has no user, quotas or kubeconfig. The level cannot be changed.
@@ -5303,7 +5309,7 @@ type Restore struct {
 	// By Name of the caller.
 	By string `json:"by,omitempty,omitzero"`
 
-	// CanHoldDeposits Whether the restore is open, so that its confirmation can have `holdDeposits`.
+	// CanHoldDeposits Whether the restore is open. Its confirmation will hold payments.
 	CanHoldDeposits bool `json:"canHoldDeposits,omitempty,omitzero"`
 
 	// ConfirmedAdoptedKeys Adopted keys that are confirmed, and only wait for their quarantine to end.
@@ -5419,9 +5425,8 @@ type RestoreMissing struct {
 
 // RestoreWord An operator's confirmation of a restore.
 type RestoreWord struct {
-	// HoldDeposits Pay nothing new until `POST /v1/deposits/resume`. A restore with
-	// `holdReasons` holds payments in any case. If the restore is already confirmed and payments are
-	// not held, the answer is 409 `wrong-state`.
+	// HoldDeposits Every confirmation holds new payments until `POST /v1/deposits/resume`. With this field, the
+	// answer is 409 `wrong-state` if the restore is already confirmed and payments are not held.
 	HoldDeposits bool `json:"holdDeposits,omitempty,omitzero"`
 
 	// KeepFeeRecipients Pools keep the fee recipients from before the restore, instead of the backup's.
@@ -5670,6 +5675,9 @@ type SealedKeys struct {
 
 // SealedSeed defines model for SealedSeed.
 type SealedSeed struct {
+	// Generated The mnemonic was generated for this cluster. Without this, no key is offered until earlier deposit data is registered. Send it only if the status has `acceptsGenerated`.
+	Generated bool `json:"generated,omitempty,omitzero"`
+
 	// Recipient HPKE public key (RFC 9180) for which secrets are encrypted.
 	Recipient Recipient `json:"recipient"`
 
@@ -5689,7 +5697,9 @@ type SeedRange struct {
 
 // SeedStatus defines model for SeedStatus.
 type SeedStatus struct {
-	ClusterID string `json:"clusterId"`
+	// AcceptsGenerated The cluster is at feature level 15, so a seed can have `generated`.
+	AcceptsGenerated bool   `json:"acceptsGenerated,omitempty,omitzero"`
+	ClusterID        string `json:"clusterId"`
 
 	// DepositsUnseen The server has no execution client, so it cannot find the seed's validators that were deposited after genesis.
 	DepositsUnseen bool `json:"depositsUnseen,omitempty,omitzero"`
@@ -6143,7 +6153,7 @@ type UserPermissionSpec struct {
 	// Groups Groups of the cloud that get it.
 	Groups []string `json:"groups,omitempty,omitzero"`
 
-	// Namespace Empty or absent means cluster-wide.
+	// Namespace Empty means cluster-wide. Without this field, the answer is 400.
 	Namespace string `json:"namespace"`
 
 	// ResourceNames Limits the rule to objects with these names.
@@ -6218,6 +6228,9 @@ type Cursor = string
 
 // DeleteNamespace defines model for DeleteNamespace.
 type DeleteNamespace = bool
+
+// EndDispute defines model for EndDispute.
+type EndDispute = bool
 
 // IdempotencyKey defines model for IdempotencyKey.
 type IdempotencyKey = string
@@ -7077,6 +7090,12 @@ type GetLogicalCloudParams struct {
 // GetLogicalCloudParamsConsistency defines parameters for GetLogicalCloud.
 type GetLogicalCloudParamsConsistency string
 
+// ApplyLogicalCloudParams defines parameters for ApplyLogicalCloud.
+type ApplyLogicalCloudParams struct {
+	// EndDispute Apply the cloud's objects although a restore has left the cloud disputed. They are the backup's, except for those that you have changed since, so this can bring back rights that were withdrawn. Without it, a disputed cloud gets 409 `disputed`.
+	EndDispute EndDispute `form:"endDispute,omitempty" json:"endDispute,omitempty,omitzero"`
+}
+
 // ListClusterQuotasParams defines parameters for ListClusterQuotas.
 type ListClusterQuotasParams struct {
 	Consistency ListClusterQuotasParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
@@ -7137,6 +7156,12 @@ type GetKubeconfigParams struct {
 	// User A user of the cloud; `spec.user` by default. In a cluster that does not sign client
 	// certificates, each answer has a new service-account token instead.
 	User KubeconfigUser `form:"user,omitempty" json:"user,omitempty,omitzero"`
+}
+
+// InstantiateLogicalCloudParams defines parameters for InstantiateLogicalCloud.
+type InstantiateLogicalCloudParams struct {
+	// EndDispute Apply the cloud's objects although a restore has left the cloud disputed. They are the backup's, except for those that you have changed since, so this can bring back rights that were withdrawn. Without it, a disputed cloud gets 409 `disputed`.
+	EndDispute EndDispute `form:"endDispute,omitempty" json:"endDispute,omitempty,omitzero"`
 }
 
 // GetCloudKubeconfigParams defines parameters for GetCloudKubeconfig.
@@ -7236,6 +7261,9 @@ type ListCloudTokensParamsConsistency string
 type UpdateLogicalCloudParams struct {
 	// AdoptNamespace `PROVIDER/CLUSTER/NAMESPACE`, or several separated by commas. The cloud gets its namespace in that cluster with all its content, although Keysteward did not create it for the project (`namespace-not-owned`). 403 for a caller with limits, unless its credential names the namespace.
 	AdoptNamespace string `form:"adoptNamespace,omitempty" json:"adoptNamespace,omitempty,omitzero"`
+
+	// EndDispute Apply the cloud's objects although a restore has left the cloud disputed. They are the backup's, except for those that you have changed since, so this can bring back rights that were withdrawn. Without it, a disputed cloud gets 409 `disputed`.
+	EndDispute EndDispute `form:"endDispute,omitempty" json:"endDispute,omitempty,omitzero"`
 
 	// KeepNamespace Keep the namespace with its content in every cluster that the cloud leaves. With it, `terminate` is also accepted while the cloud is Terminating.
 	KeepNamespace KeepNamespace `form:"keepNamespace,omitempty" json:"keepNamespace,omitempty,omitzero"`

@@ -53,7 +53,7 @@ func Waiters(view *fsm.View) []Waiter {
 var stopsOnlyUnsigned = map[waiting.Code]bool{
 	waiting.InsufficientFunds: true, waiting.DailyLimit: true, waiting.DepositsOff: true,
 	waiting.AboveDailyLimit: true, waiting.OwnerNotAllowed: true, waiting.BLSCredentials: true,
-	waiting.BeforeIzar: true, waiting.PQRequests: true,
+	waiting.BeforeIzar: true, waiting.AdoptedKeys: true, waiting.PQRequests: true,
 }
 
 // Concerns reports whether the caller has the whole pool, or the pods that wait.
@@ -128,6 +128,7 @@ var summaries = map[waiting.Code]string{
 	waiting.AboveDailyLimit:    "one deposit of a pool exceeds the cluster's daily limit; other pools continue",
 	waiting.OwnerNotAllowed:    "the withdrawal address of a pool is disputed or not allowed; other pools continue",
 	waiting.BLSCredentials:     "deposits with BLS withdrawal credentials are held; other deposits continue",
+	waiting.AdoptedKeys:        "the cluster's operator has yet to decide about validators that its seed already has",
 	waiting.PQRequests:         "post-quantum requests wait; deposits continue",
 	waiting.BeforeIzar:         "the cluster buys no validators, because they may not be ready for the Izar fork",
 }

@@ -83,6 +83,11 @@ func (o *Object) Finish(strict bool) error {
 // Has reports whether there is a member of this name.
 func (o *Object) Has(name string) bool { return len(o.spellings(name)) > 0 }
 
+// HasText reports whether a member is present and not null. Its text can be empty.
+func (o *Object) HasText(name string) bool {
+	return slices.ContainsFunc(o.spellings(name), func(n string) bool { return string(o.members[n]) != "null" })
+}
+
 // spellings returns the member names that match one of the given names, ignoring letter case.
 func (o *Object) spellings(names ...string) []string {
 	var found []string

@@ -47,6 +47,7 @@ var (
 	TurnedOff        = newKind("turned-off", http.StatusNotFound, "The feature is turned off")
 	NotFound         = newKind("not-found", http.StatusNotFound, "Not found")
 	MethodNotAllowed = newKind("method-not-allowed", http.StatusMethodNotAllowed, "Method not allowed")
+	Disputed         = newKind("disputed", http.StatusConflict, "A restore has left the cloud disputed")
 	StaleFence       = newKind("stale-fence", http.StatusConflict, "Allocation has changed")
 	StaleStop        = newKind("stale-stop", http.StatusConflict, "Deposit stop has changed")
 	KeyInUse         = newKind("key-in-use", http.StatusConflict, "Key in use")

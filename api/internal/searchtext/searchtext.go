@@ -1,8 +1,9 @@
 // Package searchtext says what the text of a search matches, so that all searches of the API and
 // the web page understand the same forms:
 //
-//   - a text matches wherever it occurs;
-//   - a text in double quotes matches only a whole name, so "v-1" does not find v-15;
+//   - a text matches wherever it occurs, but a number in a name only as a whole, so v-1 does not
+//     find v-15;
+//   - a text in double quotes matches only a whole name, so "v-1" does not find dev-1;
 //   - digits around an ellipsis match the key, hash or address that the page shortens to them.
 //
 // All texts are in lower case.
@@ -64,32 +65,50 @@ func (s Search) HasFewDigits() bool { return (s.bare || s.shortened) && s.Digits
 func (s Search) In(text string) bool {
 	switch {
 	case s.quoted:
-		return hasName(text, s.text)
+		return occursAs(text, s.text, isName)
 	case s.shortened:
 		return s.inShortened(text)
+	case s.Digits() > 0 && !s.HasFewDigits():
+		return strings.Contains(text, s.text) // It is a part of a key, a hash or an ID.
 	default:
-		return strings.Contains(text, s.text)
+		return occursAs(text, s.text, hasWholeNumbers)
 	}
 }
 
-func hasName(text, name string) bool {
-	for from := 0; ; from++ {
-		i := strings.Index(text[from:], name)
+// occursAs reports whether the text has the part in a place that fits.
+func occursAs(text, part string, fits func(text string, from, to int) bool) bool {
+	for from := 0; from <= len(text); from++ {
+		i := strings.Index(text[from:], part)
 		if i < 0 {
-			return false
+			break
 		}
 		from += i
-		// A dot belongs to a name, unless it ends a sentence.
-		before := strings.TrimSuffix(text[:from], ".")
-		after := strings.TrimPrefix(text[from+len(name):], ".")
-		if (before == "" || !isInName(before[len(before)-1])) && (after == "" || !isInName(after[0])) {
+		if fits(text, from, from+len(part)) {
 			return true
 		}
 	}
+	return false
 }
 
+func isName(text string, from, to int) bool {
+	// A dot belongs to a name, unless it ends a sentence.
+	before := strings.TrimSuffix(text[:from], ".")
+	after := strings.TrimPrefix(text[to:], ".")
+	return (before == "" || !isInName(before[len(before)-1])) && (after == "" || !isInName(after[0]))
+}
+
+func hasWholeNumbers(text string, from, to int) bool {
+	splitsNumber := func(at int) bool { return 0 < at && at < len(text) && isDigit(text[at-1]) && isDigit(text[at]) }
+	inKey := strings.HasSuffix(strings.TrimRight(text[:from], hexDigits), "0x")
+	return inKey || (!splitsNumber(from) && !splitsNumber(to))
+}
+
+const hexDigits = "0123456789abcdef"
+
+func isDigit(c byte) bool { return '0' <= c && c <= '9' }
+
 func isInName(c byte) bool {
-	return c == '-' || c == '_' || 'a' <= c && c <= 'z' || '0' <= c && c <= '9'
+	return c == '-' || c == '_' || 'a' <= c && c <= 'z' || isDigit(c)
 }
 
 func (s Search) inShortened(text string) bool {
@@ -98,7 +117,7 @@ func (s Search) inShortened(text string) bool {
 		if !found {
 			return false
 		}
-		text = strings.TrimLeft(rest, "0123456789abcdef")
+		text = strings.TrimLeft(rest, hexDigits)
 		if s.matchesDigits(rest[:len(rest)-len(text)]) {
 			return true
 		}

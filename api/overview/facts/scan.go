@@ -224,10 +224,9 @@ func (sc *Scan) countClouds(view *fsm.View) {
 			if row.GetRemoving() {
 				continue
 			}
-			p.Kubeconfigs++
-			if clouds.IsReady(view, row, sc.scannedAt) {
-				p.Ready++
-			}
+			ready, all := clouds.CountKubeconfigs(view, row, sc.scannedAt)
+			p.Ready += ready
+			p.Kubeconfigs += all
 		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/keysteward/keysteward/api/internal/problem"
+	"github.com/keysteward/keysteward/api/restoreadvice"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/format"
@@ -17,6 +19,9 @@ func updateDialog(r Request) (*Dialog, error) {
 	var status wire.LogicalCloudStatus
 	if err := r.Invoke(http.MethodGet, path+"/status", nil, &status); err != nil {
 		return nil, err
+	}
+	if r.View.Cloud(project, cloud).GetDisputed() != nil {
+		return nil, problem.New(problem.Disputed, "%s", restoreadvice.DisputedCloud(project, cloud))
 	}
 	d := &Dialog{
 		Title: "Update " + r.Object, Button: "Update cloud", Seen: fmt.Sprint(status.Revision, status.PendingChanges),

@@ -73,6 +73,9 @@ var depositAdvice = map[waiting.Code]struct {
 	waiting.BeforeIzar: {
 		action: "Import keys, or order fewer. To accept the risk, set --deposits-before-izar on the servers.",
 	},
+	waiting.AdoptedKeys: {
+		action: "Confirm, move or retire the adopted keys. Confirming a key that still signs elsewhere gets it slashed.",
+	},
 	waiting.IndexingEvents: {grace: time.Hour},
 	waiting.SearchingSeed:  {grace: time.Hour},
 }

@@ -2,10 +2,14 @@ package checks
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 	"time"
 
+	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/overview/facts"
+	"github.com/keysteward/keysteward/api/overview/internal/scope"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/clouds"
@@ -44,9 +48,9 @@ func kubernetesClusterItems(f *facts.Facts) (items []Item) {
 		expires := httpserver.Time(h.GetExpiresWallMs())
 		switch {
 		case clouds.RefusesUsers(k):
-			items = append(items, refusesUsersItem(k))
+			items = append(items, alsoForProjects(f, k, refusesUsersItem(k)))
 		case h.GetCode() == clouds.CodeLoginFailed && hasLasted(f, h.GetSinceWallMs(), cloudGrace):
-			items = append(items, Item{
+			items = append(items, alsoForProjects(f, k, Item{
 				Kind:    KubernetesCluster,
 				Object:  name,
 				Title:   "Test logins to " + name + " fail",
@@ -54,9 +58,9 @@ func kubernetesClusterItems(f *facts.Facts) (items []Item) {
 				Text:    withReason("Its kubeconfigs may not work", h.GetDetail()),
 				Action:  "Repair the address in users' kubeconfigs.",
 				Command: "keysteward clouds clusters check " + shell.Join(provider, cluster),
-			})
+			}))
 		case h.GetCode() != "" && hasLasted(f, h.GetSinceWallMs(), cloudGrace):
-			items = append(items, Item{
+			items = append(items, alsoForProjects(f, k, Item{
 				Kind:   KubernetesCluster,
 				Object: name,
 				Title:  "Kubernetes cluster " + name + " is not usable",
@@ -65,7 +69,7 @@ func kubernetesClusterItems(f *facts.Facts) (items []Item) {
 					cmp.Or(h.GetDetail(), h.GetCode())),
 				Action:  "Repair the cluster, or replace its kubeconfig.",
 				Command: "keysteward clouds clusters check " + shell.Join(provider, cluster),
-			})
+			}))
 		case !expires.IsZero() && expires.Sub(f.At) < credentialNotice:
 			items = append(items, Item{
 				Kind:   KubernetesCredential,
@@ -80,6 +84,23 @@ func kubernetesClusterItems(f *facts.Facts) (items []Item) {
 		}
 	}
 	return items
+}
+
+// alsoForProjects shows an item to the projects that have a cloud in the cluster.
+func alsoForProjects(f *facts.Facts, k *fsmpb.KubernetesCluster, it Item) Item {
+	projects := make(map[string]scope.Scope)
+	for row := range f.View.CertificatesOn(k.GetProvider(), k.GetMetadata().GetName()) {
+		if !row.GetRemoved() {
+			projects[row.GetProject()] = scope.Project(row.GetProject())
+		}
+	}
+	it.Scope = it.Scope.AlsoFor(slices.Collect(maps.Values(projects))...)
+	brief := Brief{
+		Object: it.Object, Action: adviceTellOperator,
+		Text: "Your logical clouds there may not be updated, and their kubeconfigs may not work.",
+	}
+	it.Brief = func(*access.Caller) Brief { return brief }
+	return it
 }
 
 // refusesUsersItem returns an item without a grace period, because its cause is never temporary.
