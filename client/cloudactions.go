@@ -58,7 +58,7 @@ func (c *Client) Act(ctx context.Context, project, cloud string, action CloudAct
 	return c.ActWith(ctx, project, cloud, action, ActOptions{})
 }
 
-// ActOptions change what [Terminate] and [Update] do.
+// ActOptions change what an action does.
 type ActOptions struct {
 	// KeepNamespace keeps the namespace with its content in every cluster that the cloud leaves.
 	// Servers that cannot do so refuse the action.
@@ -69,6 +69,9 @@ type ActOptions struct {
 	// DeleteNamespace deletes the namespace even if it has volume claims, unless an operator has
 	// asked to keep it. Servers that cannot do so refuse the action.
 	DeleteNamespace bool
+	// EndDispute lets [Update] and [Instantiate] apply a cloud that a restore has left disputed. Set
+	// it only after the cloud's objects are what they should be, because they come from the backup.
+	EndDispute bool
 }
 
 func (o ActOptions) query() url.Values {
@@ -142,12 +145,18 @@ var errNotStarted = errors.New("the cloud's status shows that the action did not
 func (c *Client) actOnce(
 	ctx context.Context, project, cloud string, action CloudAction, o ActOptions, after int64,
 ) (wire.LogicalCloudStatus, error) {
-	status, actErr := doAs[wire.LogicalCloudStatus](ctx, c, call{
+	request := call{
 		method: http.MethodPost,
 		path:   cloudPath(project, cloud) + "/" + string(action),
 		query:  o.query(),
 		once:   true,
-	})
+	}
+	status, actErr := doAs[wire.LogicalCloudStatus](ctx, c, request)
+	// The parameter is sent only on demand, because servers of 0.12.0 refuse it.
+	if o.EndDispute && IsType(actErr, TypeDisputed) {
+		request.query.Set("endDispute", "true")
+		status, actErr = doAs[wire.LogicalCloudStatus](ctx, c, request)
+	}
 	// For compatibility with scripts written for EMCO (the multi-cluster orchestrator whose API for
 	// logical clouds the servers also offer), servers accept some actions that have no effect. The
 	// client reports these as errors.

@@ -38,6 +38,8 @@ const (
 	// TypeWrongState means that the request is not possible in the current state of an object, such
 	// as a logical cloud.
 	TypeWrongState = "wrong-state"
+	// TypeDisputed means that a restore has withheld rights of the logical cloud. See [ActOptions].
+	TypeDisputed = "disputed"
 	// TypeIncomplete means that the logical cloud cannot be instantiated yet.
 	TypeIncomplete = "incomplete"
 	// TypeCertificateRefused means that Kubernetes denied the certificate, or that its signer

@@ -201,7 +201,7 @@ func candidatesFor(
 		return nil, nil
 	}
 	// Call prepare here, because cobra does not run the command's hooks during completion.
-	if err := prepare(a, cmd); err != nil {
+	if err := prepare(a, cmd, nil); err != nil {
 		return nil, err
 	}
 	connection := kit.ConnectionOf(cmd)

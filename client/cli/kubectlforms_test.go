@@ -31,7 +31,7 @@ func TestKubectlFormsAreAccepted(t *testing.T) {
 	}
 	sh.rejects(t, "get pods -A -n other", ExitUsage, "contradicts the namespace")
 	sh.rejects(t, "get pod/nothing", ExitFailure, `pod "nothing" not found`)
-	sh.rejects(t, "get pod/", ExitFailure, `pod "" not found`)
+	sh.rejects(t, "get pod/", ExitUsage, "is empty")
 	sh.rejects(t, "get pod/a pod/b", ExitUsage, "see keysteward get pod --help")
 	sh.rejects(t, "get pds -o json", ExitUsage, "did you mean pods?")
 	sh.rejects(t, "describe frob/a", ExitUsage, `unknown command "frob/a"`)

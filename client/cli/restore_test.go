@@ -92,7 +92,7 @@ func TestRestoreCommands(t *testing.T) {
 	got = sh.run(t, "restore", "confirm", "--validators-stopped", "--no-deposits-made")
 	require.Zero(t, got.code, got.err)
 	require.Contains(t, got.out, "restore 2 confirmed")
-	require.JSONEq(t, `{"number":2,"validatorsStopped":true,"noDeposits":true}`, confirmed[1])
+	require.JSONEq(t, `{"number":2,"validatorsStopped":true,"noDeposits":true,"holdDeposits":true}`, confirmed[1])
 	now.Open = false
 	now.ConfirmedBy = "ann"
 	require.Contains(t, sh.run(t, "restore", "confirm", "--validators-stopped").out, "already confirmed by ann")
@@ -119,10 +119,8 @@ func TestRestoreStatusShowsPaymentsBeforeItOffersToResume(t *testing.T) {
 		return true
 	}
 	sh := at(cluster)
-	require.NotContains(t, sh.prints(t, "restore status"), "--hold-deposits", "this cluster would refuse the flag")
-	now.CanHoldDeposits = true
-	require.Regexp(t, `(?s)pod ns/b \(UID b-1\).*--hold-deposits`, sh.prints(t, "restore status"))
-	require.Contains(t, sh.prints(t, "restore confirm --validators-stopped --hold-deposits"), "payments are held")
+	require.Regexp(t, `(?s)pod ns/b \(UID b-1\).*restore confirm`, sh.prints(t, "restore status"))
+	require.Contains(t, sh.prints(t, "restore confirm --validators-stopped"), "payments are held")
 	require.True(t, word.HoldDeposits)
 
 	now.Open = false

@@ -84,11 +84,11 @@ of --namespace, --pod and --watch.
 			}
 			return cmd.Help()
 		},
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Name() == cobra.ShellCompRequestCmd {
 				addCompletion(a, cmd.Root())
 			}
-			return prepare(a, cmd)
+			return prepare(a, cmd, args)
 		},
 	}
 	root.Flags().Bool("version", false, "print the version")
@@ -173,8 +173,13 @@ func SetResult(cmd *cobra.Command, value any) { kit.SetResult(cmd, value) }
 
 // prepare sets flags from environment variables, after the command line is parsed. It also supports
 // scripts that pass a kubeconfig's context as --context instead of --kube-context.
-func prepare(a *kit.App, cmd *cobra.Command) error {
+func prepare(a *kit.App, cmd *cobra.Command, args []string) error {
 	if err := kit.BindEnv(cmd, a.LookupEnv); err != nil {
+		return err
+	}
+	// The flags of a pod's commands say who the pod is, and a running validator may have empty ones.
+	inPod := isService(cmd) || cmd.Name() == "allocate"
+	if err := kit.RejectEmptySelectors(cmd, args); err != nil && !inPod && cmd.Name() != cobra.ShellCompRequestCmd {
 		return err
 	}
 	if err := kit.ResolveDashes(cmd); err != nil {

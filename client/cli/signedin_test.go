@@ -314,7 +314,7 @@ func TestAccountNamespaceIsChecked(t *testing.T) {
 	t.Parallel()
 	const register = "clouds clusters register acme eu --kubeconfig missing "
 	shell{}.rejects(t, register+"--account-namespace kube-keysteward", ExitUsage, "needs --create-account")
-	for _, name := range []string{"", "../kube-system", "Keys"} {
+	for _, name := range []string{"../kube-system", "Keys"} {
 		shell{}.rejects(t, register+"--create-account --account-namespace="+name, ExitUsage, "expected 1 to 63")
 	}
 }

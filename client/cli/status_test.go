@@ -192,7 +192,7 @@ func TestRestoreWithoutValidatorsSaysNothingOfThem(t *testing.T) {
 	all := got.err + got.out + sh.prints(t, "restore status") + sh.prints(t, "restore confirm")
 	require.NotRegexp(t, validatorTerms, strings.ReplaceAll(all, "key-encryption keys", ""))
 	require.Regexp(t, `(?s): 3 clouds\n.*next: keysteward restore confirm\n.*restore 1 confirmed`, all)
-	require.Equal(t, wire.RestoreWord{Number: 1, ValidatorsStopped: true}, word)
+	require.Equal(t, wire.RestoreWord{Number: 1, ValidatorsStopped: true, HoldDeposits: true}, word)
 
 	withKeys, _ := backupFile(t)
 	require.Regexp(t, `(?s)9 keys.*keys are in quarantine`,

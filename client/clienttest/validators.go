@@ -111,7 +111,7 @@ func (c *Cluster) ensureSeed() {
 	if c.SeedFingerprint() != "" {
 		return
 	}
-	if err := c.sealer.InstallSeed(c.tb.Context(), c.sealer.Seed, nil, ""); err != nil {
+	if err := c.sealer.InstallSeed(c.tb.Context(), c.sealer.Seed, true, nil, ""); err != nil {
 		panic(err)
 	}
 }

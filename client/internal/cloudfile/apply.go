@@ -57,12 +57,14 @@ func (p *Plan) Apply(ctx context.Context) error {
 }
 
 // actOptions returns the options of the plan's action. After a rejected change, the cloud may still
-// have a keepNamespace: false that the document has taken back.
+// have a keepNamespace: false that the document has taken back, or a right from a restored backup.
 func (p *Plan) actOptions(rejected bool) client.ActOptions {
 	if rejected && deletesVolumes(p.old.Spec.LogicalCloudSpec) && !deletesVolumes(p.wanted.Spec.LogicalCloudSpec) {
 		return client.ActOptions{KeepNamespace: true}
 	}
-	return p.removal
+	options := p.removal
+	options.EndDispute = !rejected
+	return options
 }
 
 // rollBack restores the cloud's settings after a rejected change, but keeps the removals of users,
@@ -130,7 +132,9 @@ func (p *Plan) create(ctx context.Context) error {
 		_, err = p.client.Projects().Create(ctx, wire.Project{Metadata: wire.ObjectMetadata{Name: p.Project}})
 	}
 	if err == nil || client.IsType(err, client.TypeExists) {
-		_, err = p.client.LogicalClouds(p.Project).Create(ctx, p.wanted.object())
+		var created wire.LogicalCloud
+		created, err = p.client.LogicalClouds(p.Project).Create(ctx, p.wanted.object())
+		p.Note = DefaultLevelNote(created)
 	}
 	return err
 }

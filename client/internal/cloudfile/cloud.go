@@ -67,8 +67,8 @@ func (c cluster) object(string) wire.ClusterReference {
 	}}
 }
 
-// permission applies to the cloud's namespace unless it sets Namespace or ClusterWide. This differs
-// from the API, where a permission without a namespace is cluster-wide.
+// permission applies to the cloud's namespace unless it sets Namespace or ClusterWide. In the API,
+// an empty namespace means cluster-wide.
 type permission struct {
 	named
 
@@ -123,11 +123,12 @@ func keepsNamespace(s wire.LogicalCloudSpec) bool { return s.KeepNamespace != ni
 
 func deletesVolumes(s wire.LogicalCloudSpec) bool { return s.KeepNamespace != nil && !*s.KeepNamespace }
 
-// withStoredKeep returns a copy of the document that has a stored keepNamespace: true, unless the
-// document sets that field. A stored false is not carried over: it lasts only while the document
-// has it.
-func (c *Cloud) withStoredKeep(stored wire.LogicalCloudSpec) *Cloud {
+// withStoredSafeguards returns a copy of the document that has the stored Pod Security level and a
+// stored keepNamespace: true, unless the document sets them. A stored false is not carried over: it
+// lasts only while the document has it.
+func (c *Cloud) withStoredSafeguards(stored wire.LogicalCloudSpec) *Cloud {
 	completed := *c
+	completed.Spec.Labels = LabelsToSend(c.Spec.Labels, stored.Labels)
 	if c.Spec.KeepNamespace == nil && keepsNamespace(stored) {
 		completed.Spec.KeepNamespace = stored.KeepNamespace
 	}

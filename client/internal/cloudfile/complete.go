@@ -109,8 +109,8 @@ func (s *spec) expand() (err error) {
 		}
 	}
 	if s.PodSecurity != "" {
-		if s.Labels[PodSecurityPrefix+"enforce"]+s.Labels[PodSecurityPrefix+"warn"] != "" {
-			return errors.New("spec.podSecurity and the labels " + PodSecurityPrefix +
+		if s.Labels[wire.PodSecurityEnforce]+s.Labels[wire.PodSecurityPrefix+"warn"] != "" {
+			return errors.New("spec.podSecurity and the labels " + wire.PodSecurityPrefix +
 				"enforce and warn cannot be used together")
 		}
 		s.Labels, err = WithPodSecurity(s.Labels, s.PodSecurity)

@@ -14,7 +14,7 @@ var syntax = document.Syntax{Name: "the cloud", ShortForm: shortForm, UnsafeIfEm
 	"spec.clusters":          "the cloud would leave all its clusters",
 	"spec.quotas":            "the cloud would have no quota",
 	"spec.defaultLimits":     "containers would get no limits",
-	"spec.podSecurity":       "no Pod Security Standard would be enforced",
+	"spec.podSecurity":       "a new cloud could have no Pod Security Standard",
 	"spec.expiration":        "certificates would last as long as the signer allows",
 	"spec.expirationSeconds": "certificates would last as long as the signer allows",
 	"spec.identities":        "users would get long-lived credentials instead of signing in",

@@ -18,6 +18,8 @@ type Plan struct {
 	Changes []document.Change `json:"changes"`
 	// Warnings are about settings that are valid, but can be mistakes.
 	Warnings []string `json:"warnings,omitempty"`
+	// Note is set by Apply if the servers have chosen a setting of a new cloud.
+	Note string `json:"note,omitempty"`
 	// Action is started after the changes are sent. It is empty if nothing has to change in the
 	// Kubernetes clusters.
 	Action client.CloudAction `json:"action,omitempty"`
@@ -68,7 +70,7 @@ func NewPlan(ctx context.Context, c *client.Client, wanted *Cloud, o Options) (*
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", wanted.Path(), err)
 	}
-	p.wanted = wanted.withStoredKeep(p.old.Spec.LogicalCloudSpec)
+	p.wanted = wanted.withStoredSafeguards(p.old.Spec.LogicalCloudSpec)
 	removal := o.removalOf(p.wanted.Spec.LogicalCloudSpec)
 	if IsLive(p.state) {
 		p.removal = removal
@@ -85,6 +87,9 @@ func NewPlan(ctx context.Context, c *client.Client, wanted *Cloud, o Options) (*
 	compare(p, "permission", c.Permissions(p.Project, p.Cloud), was.Permissions, is.Permissions)
 	compare(p, "quota", c.Quotas(p.Project, p.Cloud), was.Quotas, is.Quotas)
 	compare(p, "key-values", c.KeyValues(p.Project, p.Cloud), was.KeyValues, is.KeyValues)
+	if err := p.checkWithheldClusters(status.PendingChanges); err != nil {
+		return nil, fmt.Errorf("%s: %w", wanted.Path(), err)
+	}
 	p.addPending(status.PendingChanges)
 	hasChanges := slices.ContainsFunc(p.Changes, func(c document.Change) bool { return c.Operation != document.Keep })
 	switch {
@@ -144,6 +149,24 @@ func (p *Plan) checkRegistered(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// checkWithheldClusters refuses to bring a disputed cloud back to a cluster that its document does not
+// list. Without --prune, the cloud would keep the backup's reference to it.
+func (p *Plan) checkWithheldClusters(pending []wire.CloudChange) error {
+	for _, c := range p.Changes {
+		isWithheld := func(change wire.CloudChange) bool { return change.Kind == "reference" && change.Name == c.Name }
+		if c.Operation == document.Keep && IsDisputed(pending) && slices.ContainsFunc(pending, isWithheld) {
+			return fmt.Errorf("the restored backup has the cluster %s, which the cloud had left and the file "+
+				"does not list: repeat with --prune, or add it to the file", c.Name)
+		}
+	}
+	return nil
+}
+
+// IsDisputed reports whether a cloud's pending changes include what a restore has withheld.
+func IsDisputed(pending []wire.CloudChange) bool {
+	return slices.ContainsFunc(pending, func(c wire.CloudChange) bool { return c.Kind == wire.CloudChangeRestore })
 }
 
 // keepInRemovals adds a change for each cluster that the cloud is already leaving, because an

@@ -46,11 +46,8 @@ func Expiration(text string) (int64, error) {
 	return int64(life / time.Second), nil
 }
 
-// PodSecurityPrefix is the prefix of the labels of Pod Security Admission.
-const PodSecurityPrefix = "pod-security.kubernetes.io/"
-
 // PodSecurityLevels are the Pod Security Standards, and "none" for no labels.
-var PodSecurityLevels = []string{"restricted", "baseline", "privileged", "none"}
+var PodSecurityLevels = []string{"restricted", "baseline", "privileged", wire.NoPodSecurity}
 
 // WithPodSecurity returns a copy of labels with the label "enforce" set to a Pod Security level. It
 // also sets the label "warn", because with "enforce" alone Kubernetes silently accepts a Deployment
@@ -61,12 +58,36 @@ func WithPodSecurity(labels map[string]string, level string) (map[string]string,
 	}
 	all := map[string]string{}
 	maps.Copy(all, labels)
-	all[PodSecurityPrefix+"enforce"] = level
-	all[PodSecurityPrefix+"warn"] = level
+	all[wire.PodSecurityPrefix+"warn"] = level
 	maps.DeleteFunc(all, func(name, _ string) bool {
-		return level == "none" && strings.HasPrefix(name, PodSecurityPrefix)
+		return level == wire.NoPodSecurity && strings.HasPrefix(name, wire.PodSecurityPrefix)
 	})
+	all[wire.PodSecurityEnforce] = level
 	return all, nil
+}
+
+// LabelsToSend returns the labels that a cloud with the stored ones will have. They name the level
+// "none" only if there is a level to remove, so that a repetition shows no difference.
+func LabelsToSend(wanted, stored map[string]string) map[string]string {
+	labels := wire.KeepPodSecurity(wanted, stored)
+	if wanted[wire.PodSecurityEnforce] == wire.NoPodSecurity && wire.HasPodSecurity(stored) {
+		labels[wire.PodSecurityEnforce] = wire.NoPodSecurity
+	}
+	if len(labels) == 0 {
+		return nil
+	}
+	return labels
+}
+
+// DefaultLevelNote tells the creator of a cloud that the servers have chosen its Pod Security level.
+// It is empty if they have not.
+func DefaultLevelNote(created wire.LogicalCloud) string {
+	level := created.Spec.Labels[wire.PodSecurityDefault]
+	if level == "" {
+		return ""
+	}
+	return fmt.Sprintf("namespace %s starts at the Pod Security level %s, unless it exists already: "+
+		"only an operator without limits can choose another level", created.Spec.Namespace, level)
 }
 
 // Users returns all users of a cloud, the default one first.

@@ -8,6 +8,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/keysteward/keysteward/api/wire"
 )
 
 // Differences returns one line for each field in which two API objects differ. It ignores the
@@ -45,7 +47,7 @@ func fieldsOf(object any) map[string]string {
 	maps.DeleteFunc(fields, func(field, value string) bool {
 		defaultLevel := field == "level" && value == `"1"`
 		defaultType := field == "user.type" && value == `"certificate"`
-		return defaultLevel || defaultType
+		return defaultLevel || defaultType || field == "labels."+wire.PodSecurityDefault
 	})
 	return fields
 }

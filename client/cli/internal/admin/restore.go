@@ -57,18 +57,18 @@ Steps:
     does not list for its pod. Pods of the remote signer and of shared pools
     keep running.
  3. Run this command with --validators-stopped, which confirms steps 1 and 2.
-    Add --wait to wait for the cluster's own checks, and --hold-deposits to hold
-    new deposits and stake changes until you run keysteward deposits resume. If
-    a pool's fee recipient is disputed, the command is refused until you apply
-    the pool, or add --keep-fee-recipients or --revert-fee-recipients.
+    Add --wait to wait for the cluster's own checks. If a pool's fee recipient
+    is disputed, the command is refused until you apply the pool, or add
+    --keep-fee-recipients or --revert-fee-recipients.
  4. Follow keysteward restore status. The remote signer works again now;
     keystores and exports are unavailable until the servers' --rest-after-proof
-    has passed.
+    has passed. New deposits and stake changes are held until you run keysteward
+    deposits resume.
 
 If the command fails or keeps waiting, see "Restore a backup" in the runbook.
 
 ` + kit.ExitHelp,
-		Example: "  keysteward restore confirm --validators-stopped --hold-deposits --wait",
+		Example: "  keysteward restore confirm --validators-stopped --wait",
 		Args:    kit.NoArguments,
 		PreRun: func(cmd *cobra.Command, _ []string) {
 			if f.wait && !kit.OnCommandLine(cmd, "timeout") {
@@ -88,7 +88,7 @@ If the command fails or keeps waiting, see "Restore a backup" in the runbook.
 		"confirm that no pod uses a keystore of this cluster unless keysteward assignments lists it for that pod "+
 			"(required with validators)")
 	cmd.Flags().BoolVar(&f.holdDeposits, "hold-deposits", false,
-		"hold new deposits and stake changes until you run keysteward deposits resume (recommended)")
+		"fail if the restore is already confirmed and payments have been resumed; a confirmation always holds them")
 	cmd.Flags().BoolVar(&f.keepFeeRecipients, "keep-fee-recipients", false,
 		"give pools the fee recipients that they had before the restore, instead of the backup's")
 	cmd.Flags().BoolVar(&f.revertFeeRecipients, "revert-fee-recipients", false,
@@ -109,8 +109,8 @@ func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 		return err
 	}
 	result := fmt.Sprintf("restore %d confirmed; next: keysteward restore status", before.Number)
-	held := len(before.HoldReasons) > 0
-	if held || f.holdDeposits {
+	held := before.Open || len(before.HoldReasons) > 0
+	if !before.Unused.Validators {
 		result = fmt.Sprintf("restore %d confirmed, and payments are held; next: keysteward restore status",
 			before.Number)
 	}
@@ -137,7 +137,7 @@ func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 			ValidatorsStopped:   true,
 			NoDeposits:          f.noDeposits,
 			WithoutChainCheck:   f.withoutChainCheck,
-			HoldDeposits:        f.holdDeposits,
+			HoldDeposits:        true, // A leader of 0.12.0 holds payments only if it is asked to.
 			KeepFeeRecipients:   f.keepFeeRecipients,
 			RevertFeeRecipients: f.revertFeeRecipients,
 		}
@@ -145,7 +145,7 @@ func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 			return err
 		}
 	}
-	f.Done(cmd, kit.Fields{"confirmed": before.Number, "depositsHeld": held || f.holdDeposits}, "%s", result)
+	f.Done(cmd, kit.Fields{"confirmed": before.Number, "depositsHeld": held}, "%s", result)
 	return nil
 }
 

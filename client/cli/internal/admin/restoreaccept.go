@@ -115,6 +115,7 @@ func acceptBackupVersion(ctx context.Context, c *client.Client, d wire.RestoreCh
 			return err
 		}
 	}
-	_, err := c.ActWith(ctx, project, cloud, action, client.ActOptions{KeepNamespace: action != client.Instantiate})
+	options := client.ActOptions{KeepNamespace: action != client.Instantiate, EndDispute: true}
+	_, err := c.ActWith(ctx, project, cloud, action, options)
 	return err
 }

@@ -132,9 +132,6 @@ func confirmationStep(r wire.Restore) restoreStep {
 		return restoreStep{r.Open, "keysteward restore confirm", "first stop the lost cluster"}
 	}
 	confirm := "keysteward restore confirm --validators-stopped --wait"
-	if r.CanHoldDeposits {
-		confirm += " --hold-deposits"
-	}
 	stop := "first stop the lost cluster. Also stop every validator with a keystore that keysteward assignments " +
 		"does not list for its pod. Pods of the remote signer and of shared pools keep running"
 	if r.FeeRecipientsDiffer {

@@ -178,12 +178,6 @@ func (f *tokensCreateFlags) grant(cmd *cobra.Command, name string) (client.Token
 	if !slices.Contains(tokenRoles, string(grant.Role)) {
 		return grant, kit.Usagef("--role %q: choose one of %s", f.role, strings.Join(tokenRoles, ", "))
 	}
-	for flag, list := range map[string][]string{"namespace": f.namespaces, "project": f.projects, "pool": f.pools} {
-		givenEmpty := len(list) == 0 && cmd.Flags().Changed(flag)
-		if slices.Contains(list, "") || givenEmpty {
-			return grant, kit.Usagef("--%s is empty: omit it for no limit", flag)
-		}
-	}
 	var err error
 	grant.Expires, err = kit.ExpiryAfter(f.validity(cmd, grant.Role))
 	return grant, err
@@ -236,5 +230,5 @@ func (f *tokensCreateFlags) limitToCloud(cmd *cobra.Command, grant *client.Token
 	if grant.Role != wire.TokenRoleUser || len(grant.Projects) != 1 || len(grant.Namespaces) > 0 {
 		return kit.Usagef("--cloud needs a PROJECT/CLOUD and the role user, and allows no other projects or namespaces")
 	}
-	return kit.RejectEmptyLimits(cmd, "user")
+	return nil
 }

@@ -60,10 +60,7 @@ func (f *tokensExtendFlags) checkArguments(cmd *cobra.Command, ids []string) err
 	case !f.allPods && (f.namespace != "" || f.includeExpired):
 		return kit.Usagef("--namespace and --include-expired need --all-pods")
 	}
-	if err := rejectSecrets(ids); err != nil {
-		return err
-	}
-	return kit.RejectEmptyLimits(cmd, "namespace")
+	return rejectSecrets(ids)
 }
 
 func (f *tokensExtendFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, names []string) error {

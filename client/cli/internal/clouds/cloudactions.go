@@ -25,6 +25,7 @@ type cloudActionFlags struct {
 	action       client.CloudAction
 	options      client.ActOptions
 	wait, dryRun bool
+	yes          bool
 	adoptions    []string
 }
 
@@ -48,7 +49,7 @@ Use this command when the cloud's users no longer need access.
 A namespace that has volume claims is kept, and its workloads continue to run. Any other
 namespace that Keysteward created is deleted with its content. --keep-namespace keeps it in
 any case. --delete-namespace, or keepNamespace: false in the cloud, deletes it with its
-volumes. --dry-run shows what would happen.`),
+volumes; in a terminal, the flag asks first. --dry-run shows what would happen.`),
 		actionCommand(a, client.RotateKey, "Rotate the key of a logical cloud's user",
 			`Rotate the key of a logical cloud's user, and issue new certificates. The cloud must be
 instantiated. Kubeconfigs with the old key stop working as soon as the clusters have the
@@ -85,6 +86,8 @@ code is 1 after a failure, and 3 after a timeout. Interrupting does not stop the
 	if action == client.Terminate {
 		cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what would be deleted, and change nothing")
 		kit.WithoutVariable(cmd, "dry-run")
+		cmd.Flags().BoolVar(&f.yes, "yes", false, "do not ask before --delete-namespace deletes volumes")
+		kit.WithoutVariable(cmd, "yes")
 		cmd.Example = "  keysteward clouds terminate shop web --dry-run\n" +
 			"  keysteward clouds terminate shop web --keep-namespace --wait"
 	}
@@ -98,6 +101,16 @@ func (f *cloudActionFlags) run(cmd *cobra.Command, a *kit.App, args []string) er
 	return f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 		if f.dryRun {
 			return f.showTermination(ctx, cmd, c, args[0], args[1])
+		}
+		asks := f.action == client.Terminate && f.options.DeleteNamespace && !f.yes
+		if asks && a.ReadsTerminal(cmd.InOrStdin()) {
+			if err := f.confirmDeletion(ctx, cmd, c, args[0], args[1]); err != nil {
+				return err
+			}
+			// The time for the answer does not count toward --timeout.
+			var cancel context.CancelFunc
+			ctx, cancel = f.Limit(cmd.Context())
+			defer cancel()
 		}
 		namespaceNotes, err := f.namespaceEffects(ctx, c, args[0], args[1])
 		if err != nil {
@@ -321,6 +334,28 @@ func (f *cloudActionFlags) showTermination(
 		}
 		g.Note("dry run: nothing was changed")
 	})
+}
+
+// confirmDeletion asks before a termination deletes volumes, or may do so.
+func (f *cloudActionFlags) confirmDeletion(
+	ctx context.Context, cmd *cobra.Command, c *client.Client, project, cloud string,
+) error {
+	preview, err := c.PreviewTermination(ctx, project, cloud, f.options)
+	var lines []string
+	for _, cluster := range preview.Clusters {
+		if cluster.DeletesNamespace && (len(cluster.VolumeClaims) > 0 || cluster.Reason != "") {
+			lines = append(lines, kit.OneLine(namespaceLine(preview.Namespace, cluster)))
+		}
+	}
+	if len(lines) == 0 {
+		return err
+	}
+	warning := strings.Join(lines, "\n") + "\nThis cannot be undone."
+	//nolint:contextcheck // The question uses the command's context.
+	if err := kit.ConfirmByWord(cmd, warning, "delete", "the volumes"); err != nil {
+		return fmt.Errorf("logical cloud %s/%s was not terminated: %w", project, cloud, err)
+	}
+	return nil
 }
 
 // namespaceEffects returns what a termination is about to do to the namespace in each cluster.

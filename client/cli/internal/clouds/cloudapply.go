@@ -133,6 +133,9 @@ func (f *applyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c 
 		if err == nil && r.start(ctx, plan, cloudHeading(plan), plan.Changes) && f.wait {
 			started = append(started, plan)
 		}
+		if err == nil && plan.Note != "" {
+			r.printLine("  %s", plan.Note)
+		}
 		if endsRun(ctx, err) {
 			return errors.Join(r.failed, ctx.Err())
 		}

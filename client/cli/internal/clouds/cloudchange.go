@@ -4,11 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/spf13/cobra"
 
-	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/api/restoreadvice"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/internal/cloudfile"
@@ -67,11 +66,8 @@ func (f *cloudChange) finish(
 		return nil
 	case !f.update:
 		printNotes(cmd, pendingNotes(status)...)
-	case slices.ContainsFunc(status.PendingChanges, isRestoreChange):
-		printNotes(cmd, pendingNotes(status)...)
-		err = errors.New(
-			"an update would also grant access that a restore has withheld: first read keysteward restore status",
-		)
+	case cloudfile.IsDisputed(status.PendingChanges):
+		return errors.New("the change is stored, but not applied: " + restoreadvice.DisputedCloud(project, cloud))
 	case err == nil && cloudfile.IsLive(status.State):
 		_, err = c.ActWith(ctx, project, cloud, client.Update, f.options)
 		if err == nil {
@@ -95,5 +91,3 @@ func (f *cloudChange) finish(
 	}
 	return nil
 }
-
-func isRestoreChange(c wire.CloudChange) bool { return c.Kind == wire.CloudChangeRestore }

@@ -115,6 +115,7 @@ func (f *cloudFields) apply(
 ) (err error) {
 	s := &l.Spec
 	isNew := l.Spec.Namespace == ""
+	storedLabels := s.Labels
 	l.Status = wire.LogicalCloudSummary{}
 	for flag, set := range map[string]func(){
 		"namespace":        func() { s.Namespace = f.namespace },
@@ -143,6 +144,7 @@ func (f *cloudFields) apply(
 	if f.podSecurity != "" {
 		s.Labels, err = cloudfile.WithPodSecurity(s.Labels, f.podSecurity)
 	}
+	s.Labels = cloudfile.LabelsToSend(s.Labels, storedLabels)
 	return err
 }
 
@@ -160,7 +162,7 @@ func parsePairs(list []string) map[string]string {
 func replaceLabels(old, given map[string]string) map[string]string {
 	labels := map[string]string{}
 	maps.Copy(labels, old)
-	maps.DeleteFunc(labels, func(name, _ string) bool { return !strings.HasPrefix(name, cloudfile.PodSecurityPrefix) })
+	maps.DeleteFunc(labels, func(name, _ string) bool { return !strings.HasPrefix(name, wire.PodSecurityPrefix) })
 	maps.Copy(labels, given)
 	return labels
 }

@@ -147,8 +147,7 @@ func (f *permissionFields) check(cmd *cobra.Command, isNew bool) error {
 		return kit.Usagef("give either --namespace or --cluster-wide")
 	}
 	if isNew {
-		return cmp.Or(kit.RequireFlags(cmd, "resources", "verbs"),
-			kit.RejectEmptyLimits(cmd, "resource-names", "users", "groups"))
+		return kit.RequireFlags(cmd, "resources", "verbs")
 	}
 	return nil
 }

@@ -107,6 +107,7 @@ func CloudKind() objectKind[wire.LogicalCloud] {
 	metadata := func(l *wire.LogicalCloud) *wire.ObjectMetadata { return &l.Metadata }
 	return objectKind[wire.LogicalCloud]{
 		singular: "logical cloud", parents: []string{"project"}, verb: "create",
+		createdNote: cloudfile.DefaultLevelNote,
 		createdText: "created; apply it to its clusters with keysteward clouds instantiate", metadata: metadata,
 		planned: true, filter: cloudFilter,
 		document: func(ctx context.Context, c *client.Client, p []string, l wire.LogicalCloud) (any, error) {

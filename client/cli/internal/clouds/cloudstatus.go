@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/keysteward/keysteward/api/restoreadvice"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
@@ -172,6 +173,9 @@ func pendingNotes(s wire.LogicalCloudStatus) []string {
 	}
 	lines := []string{fmt.Sprintf("pending changes (to apply them, run keysteward clouds update %s %s):",
 		s.Project, s.Cloud)}
+	if cloudfile.IsDisputed(s.PendingChanges) {
+		lines = []string{restoreadvice.DisputedCloud(s.Project, s.Cloud), "pending changes:"}
+	}
 	for _, change := range s.PendingChanges {
 		lines = append(lines, "  "+cloudfile.Describe(change))
 	}

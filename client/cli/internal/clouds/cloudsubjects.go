@@ -39,9 +39,6 @@ func subjectCommands(a *kit.App) []*cobra.Command {
 		"users of the cloud who get the permission (default: all users and groups)")
 	addRole.Flags().StringSliceVar(&grant.Groups, "groups", nil,
 		"groups of the cloud that get the permission (default: all users and groups)")
-	addRole.PreRunE = func(cmd *cobra.Command, _ []string) error {
-		return kit.RejectEmptyLimits(cmd, "users", "groups")
-	}
 	return []*cobra.Command{
 		kit.Group("users", "Manage users of logical clouds", subjectListCommand(a, "user", usersOf),
 			addUserCommand(a), specCommand(a, "delete", "user", deleteCloudUser)),

@@ -137,9 +137,6 @@ func (f *kubeconfigFlags) check(args []string) error {
 }
 
 func (f *kubeconfigFlags) run(cmd *cobra.Command, a *kit.App, args []string) error {
-	if f.user == "" && cmd.Flags().Changed("user") {
-		return kit.Usagef("--user is empty: omit it for the cloud's first user")
-	}
 	if err := f.check(args); err != nil {
 		return err
 	}

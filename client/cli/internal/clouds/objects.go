@@ -39,6 +39,8 @@ type objectKind[T any] struct {
 	// filter adds flags to the list command, and returns the function that applies them. It may be
 	// nil.
 	filter func(l *kit.Listing, cmd *cobra.Command) (hides func(T) bool)
+	// createdNote returns what the creator of an object should know, or "". It may be nil.
+	createdNote func(T) string
 	// document returns what --output yaml prints instead of the object. It may be nil.
 	document func(ctx context.Context, c *client.Client, parents []string, object T) (any, error)
 }
@@ -177,6 +179,9 @@ func (k objectKind[T]) createCommand(a *kit.App, flags objectFlags[T]) *cobra.Co
 				return err
 			}
 			message := fmt.Sprintf("%s %s %s", k.singular, strings.Join(args, "/"), past)
+			if k.createdNote != nil && k.createdNote(created) != "" {
+				message += "; " + k.createdNote(created)
+			}
 			if err := l.PrintResult(cmd.OutOrStdout(), created, message); err != nil {
 				return err
 			}

@@ -50,10 +50,10 @@ until their deposit is final. Keep every file: a restore needs them.
 Until FILE is written, FILE.batch identifies the batch, so repeating an interrupted command
 continues with the same keys. An existing FILE is never replaced.
 
-After a restore, or with a used seed, the cluster may have no record of some
-deposit data files. It would offer their keys a second time, perhaps to another
-owner. You must therefore first confirm that all files of all pools are
-registered: give this pool's remaining files with --earlier, or give
+After a restore, or if init did not generate the mnemonic, the cluster may have
+no record of some deposit data files. It would offer their keys a second time,
+perhaps to another owner. You must therefore confirm once that all files of all
+pools are registered: give this pool's remaining files with --earlier, or give
 --no-earlier-files. Register the files of other pools with keysteward keys
 register.
 

@@ -17,8 +17,11 @@ import (
 // That command has no effect on deposits with any other reason code.
 const reasonStopped = "stopped"
 
-// reasonBeforeIzar is the reason code of a wait that only a flag of the servers ends.
-const reasonBeforeIzar = "before-izar"
+// These are the reason codes of waits that only another step of the operator ends.
+const (
+	reasonBeforeIzar  = "before-izar"
+	reasonAdoptedKeys = "adopted-keys"
+)
 
 type resumeFlags struct {
 	kit.Connection
@@ -91,7 +94,7 @@ func (f *resumeFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	}
 	if why := before.Waiting; why.Code != "" && why.Code != reasonStopped {
 		outlook := "and will continue automatically"
-		if why.Code == reasonBeforeIzar {
+		if why.Code == reasonBeforeIzar || why.Code == reasonAdoptedKeys {
 			outlook = "which resuming does not end"
 		}
 		lines = append(lines,

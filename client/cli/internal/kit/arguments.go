@@ -100,18 +100,6 @@ func commandExists(cmd *cobra.Command, path []string) error {
 	return SubcommandOnly(found, rest)
 }
 
-// RejectEmptyLimits fails if one of the named flags is given with an empty value. Use it for flags
-// where no value means no restriction, so that an unset shell variable cannot silently lift the
-// restriction.
-func RejectEmptyLimits(cmd *cobra.Command, flags ...string) error {
-	for _, name := range flags {
-		if flag := cmd.Flags().Lookup(name); flag.Changed && flag.Value.String() == flag.DefValue {
-			return Usagef("--%s is empty: give a value, or omit the flag for no limit", name)
-		}
-	}
-	return nil
-}
-
 // SubcommandOnly reports any argument as an unknown subcommand.
 func SubcommandOnly(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {

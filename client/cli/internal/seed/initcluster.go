@@ -191,7 +191,7 @@ func (f *initFlags) submitSeed(
 		if status.Installed {
 			return f.compare(cmd, status, fingerprint)
 		}
-		err := submit(ctx, c, status, seed)
+		err := f.submit(ctx, c, status, seed)
 		if err == nil {
 			kit.SetResult(cmd, kit.Fields{"fingerprint": fingerprint, "changed": true})
 			fmt.Fprintf(cmd.OutOrStdout(), "seed set, with the fingerprint %s\n", fingerprint)
@@ -239,7 +239,7 @@ func (f *initFlags) compare(cmd *cobra.Command, status wire.SeedStatus, fingerpr
 	return nil
 }
 
-func submit(ctx context.Context, c *client.Client, status wire.SeedStatus, seed *validator.Seed) error {
+func (f *initFlags) submit(ctx context.Context, c *client.Client, status wire.SeedStatus, seed *validator.Seed) error {
 	if status.ClusterID == "" {
 		return errors.New("the cluster is not bootstrapped yet")
 	}
@@ -249,7 +249,9 @@ func submit(ctx context.Context, c *client.Client, status wire.SeedStatus, seed 
 	if err != nil {
 		return fmt.Errorf("encrypt the seed for the leader: %w", err)
 	}
-	return c.PutSeed(ctx, wire.SealedSeed{Recipient: status.Recipient, Sealed: encrypted})
+	return c.PutSeed(ctx, wire.SealedSeed{
+		Recipient: status.Recipient, Sealed: encrypted, Generated: f.file == "" && status.AcceptsGenerated,
+	})
 }
 
 const (

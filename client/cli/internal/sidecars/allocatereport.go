@@ -38,7 +38,7 @@ func (f *allocateFlags) progress(m *kit.Meter) func(client.Progress) {
 // deposits.
 func (f *allocateFlags) noteDeposits(p *wire.PendingAllocation) {
 	switch {
-	case p.Reason.Code == "before-izar":
+	case p.Reason.Code == "before-izar", p.Reason.Code == "adopted-keys":
 		f.missingKeys = 0 // The deposits are only planned.
 	case p.Depositing > 0, p.Reason.Code == "generating":
 		f.missingKeys = max(f.missingKeys, p.Depositing+p.Missing)
@@ -59,7 +59,8 @@ func reportLostKeys(cmd *cobra.Command, a wire.Allocation) {
 	}
 	if a.UnboughtKeys > 0 {
 		kit.Warn(cmd, format.Plural(a.UnboughtKeys, "key")+" subtracted from --keys, because the servers buy none "+
-			"now; restart the pod when more keys are free, or when they pay (before Izar: --deposits-before-izar)")
+			"now; restart the pod when more keys are free, or when they pay. Payments wait for adopted keys "+
+			"(see keysteward status), and before Izar for --deposits-before-izar")
 	}
 }
 
