@@ -140,6 +140,10 @@ func TestManifestsOnAnAPIServer(t *testing.T) {
 		t.Parallel()
 		a.testReleasedValidators(t)
 	})
+	t.Run("shared account", func(t *testing.T) {
+		t.Parallel()
+		a.testSharedAccount(t)
+	})
 	t.Run("released limit of exits", func(t *testing.T) {
 		t.Parallel()
 		a.testReleasedExitLimit(t)

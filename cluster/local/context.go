@@ -2,7 +2,6 @@ package local
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 
@@ -18,6 +17,23 @@ type savedContext struct {
 
 // noteLineBreak continues a note on the next line of the summary's table.
 const noteLineBreak = "\n               "
+
+// checkContextName refuses the name of a real cluster's context, because the commands that were
+// meant for the local cluster would go there. An unreadable file sends no command anywhere.
+func checkContextName(path, name string) error {
+	if f, err := contexts.Read(path); err == nil && name != "" {
+		return refuseRealContext(f, name)
+	}
+	return nil
+}
+
+func refuseRealContext(f *contexts.File, name string) error {
+	if c, exists := f.Get(name); exists && c.LocalDir == "" {
+		return fmt.Errorf("%w: the context %s belongs to a real cluster, which would get all commands with "+
+			"--context %[2]s: start with --quickstart --context NAME, and use that name instead", ErrUsage, name)
+	}
+	return nil
+}
 
 // saveContext saves the cluster's addresses and token file as the CLI context that --context names.
 // A failure is only noted in the summary, because the cluster works without a context.
@@ -40,12 +56,10 @@ func (l *launcher) saveContext(ctx context.Context) savedContext {
 func saveContext(ctx context.Context, path string, c contexts.Context) savedContext {
 	var note string
 	err := contexts.Update(ctx, path, func(f *contexts.File) error {
-		old, replaces := f.Get(c.Name)
-		if replaces && old.LocalDir == "" {
-			return errors.New("another cluster has this name." + noteLineBreak +
-				"WARNING: commands with --context " + c.Name + " go to that cluster." +
-				noteLineBreak + "Choose another name with --context NAME, and add --quickstart for the example cluster")
+		if err := refuseRealContext(f, c.Name); err != nil {
+			return err
 		}
+		old, replaces := f.Get(c.Name)
 		f.Set(c)
 		if current, found := f.Get(f.Current); found && current.LocalDir == "" {
 			note = fmt.Sprintf(

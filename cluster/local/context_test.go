@@ -41,7 +41,7 @@ func TestLauncherLeavesRealContextsAlone(t *testing.T) {
 			"local",
 			"old",
 			"",
-			"WARNING: commands with --context local go to that cluster",
+			"belongs to a real cluster",
 		},
 		"real cluster": {contexts.Context{Name: "prod"}, "prod", "old", "local", "still go to prod"},
 		"name taken":   {contexts.Context{Name: "local"}, "local", "old", "", "was not saved"},
@@ -55,6 +55,7 @@ func TestLauncherLeavesRealContextsAlone(t *testing.T) {
 				f.Set(c.before)
 				return nil
 			}))
+			require.Equal(t, c.saved == "", checkContextName(path, "local") != nil, "it does not start")
 			s := exampleSummary()
 			s.Context = saveContext(t.Context(), path, contexts.Context{
 				Name:     "local",

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/keysteward/keysteward/client/contexts"
 	"github.com/keysteward/keysteward/cluster/local/devchain"
 )
 
@@ -51,6 +52,9 @@ type launcher struct {
 // interrupts a run with Options.Once. No process is left when Run returns.
 func Run(ctx context.Context, o Options, out io.Writer, signals <-chan os.Signal) (err error) {
 	if err := o.check(); err != nil {
+		return err
+	}
+	if err := checkContextName(contexts.Path(os.LookupEnv), o.Context); err != nil {
 		return err
 	}
 	l := &launcher{options: o, console: &console{out: out}, killAfter: killAfter, dutiesBefore: make(map[string]int)}

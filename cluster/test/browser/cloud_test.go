@@ -3,11 +3,13 @@
 package browser
 
 import (
+	"crypto/sha256"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -58,4 +60,114 @@ func TestPageOfACloud(t *testing.T) {
 	b.click("retail/cache")
 	b.sees("bob\tedit", "jane\tNone", "pods: 20", "contact: "+markup)
 	b.check("cloud-phone-dark")
+}
+
+// addBob adds a user whose certificate is pending to a cloud, and applies its objects again.
+func (f *fixture) addBob(name string) {
+	cloud := proto.CloneOf(f.View().Cloud("retail", name))
+	cloud.Users = []string{"bob"}
+	f.Must(
+		fsmpb.NewCommand(
+			&fsmpb.PutObject{Object: &fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: cloud}}, Replace: true},
+		),
+	)
+	f.act(name, fsmpb.ActOnCloud_ACTION_UPDATE)
+	f.ObserveCertificate("retail", name, "east", fsmpb.CertificateObservation_KIND_APPLIED)
+}
+
+func (f *fixture) act(cloud string, action fsmpb.ActOnCloud_Action) {
+	f.Must(fsmpb.NewCommand(&fsmpb.ActOnCloud{Project: "retail", Cloud: cloud, Action: action}))
+}
+
+func (b *tab) downloads() string {
+	return b.value(`[...document.querySelectorAll("a[download]")]
+		.map(a => [a.textContent, a.download, new URL(a.href).search].join(" ")).join("\n")`)
+}
+
+func TestDownloadsNameTheirUserAndCloud(t *testing.T) {
+	t.Parallel()
+	f, b := withData(t, "operator")
+	const inEast = "Kubeconfig of jane for retail/cache in east kubeconfig-retail-cache-jane-east.yaml ?user=jane"
+	b.open("/ui/clouds")
+	b.sees("4 of 6 kubeconfigs ready")
+	require.Equal(
+		t,
+		inEast+"\nKubeconfig of jane for retail/shop kubeconfig-retail-shop-jane.yaml ?user=jane",
+		b.downloads(),
+	)
+
+	f.addBob("cache")
+	b.open("/ui/clouds?q=bob")
+	b.sees("4 of 9 kubeconfigs ready")
+	require.Empty(t, b.downloads(), "a search for bob offers no key of jane")
+	b.click("Kubeconfigs")
+	b.sees("Users and groups")
+	require.Equal(t, inEast, b.downloads(), "bob's pending certificate hides no other link")
+}
+
+func TestProjectSeesThatItsClusterIsDown(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.addClouds(t)
+	f.act("cache", fsmpb.ActOnCloud_ACTION_TERMINATE)
+	f.Must(fsmpb.NewCommand(&fsmpb.ObserveCluster{
+		Provider: "own", Cluster: "east", Health: &fsmpb.ClusterHealth{Code: "unreachable"},
+	}))
+	token, _ := access.NewToken()
+	hash := sha256.Sum256([]byte(token))
+	f.Must(fsmpb.NewCommand(&fsmpb.CreateToken{
+		Token: &fsmpb.Token{Name: "lead", Role: "operator", Projects: []string{"retail"}, Sha256: hash[:]},
+	}))
+	b := newTab(t, f.url)
+	b.signIn(token)
+	b.open("/ui/overview")
+	b.sees("Kubernetes cluster own/east is not usable")
+	require.NotContains(t, b.text(), "All is well")
+}
+
+func TestPageSaysWhatBecameOfTheNamespace(t *testing.T) {
+	t.Parallel()
+	f, b := withData(t, "operator")
+	references := []string{"east", "edge", "west"}
+	f.act("shop", fsmpb.ActOnCloud_ACTION_UPDATE)
+	for _, reference := range references {
+		f.ObserveCertificate("retail", "shop", reference, fsmpb.CertificateObservation_KIND_WAITING,
+			func(o *fsmpb.CertificateObservation) { o.Code, o.Detail = "namespace-not-owned", "nothing is applied" })
+	}
+	b.open("/ui/clouds?open=retail/shop")
+	b.sees("Blocked", "The namespace is not this project's")
+	require.NotContains(t, b.text(), "Applying")
+
+	f.act("shop", fsmpb.ActOnCloud_ACTION_TERMINATE)
+	for i, outcome := range []func(*fsmpb.CertificateObservation){
+		func(o *fsmpb.CertificateObservation) {
+			o.NamespaceOutcome = fsmpb.NamespaceOutcome_NAMESPACE_OUTCOME_DELETED
+		},
+		func(o *fsmpb.CertificateObservation) {
+			o.NamespaceOutcome = fsmpb.NamespaceOutcome_NAMESPACE_OUTCOME_NOT_OWNED
+		},
+		func(o *fsmpb.CertificateObservation) { o.Remarks = []string{"namespace shop was kept"} },
+	} {
+		f.ObserveCertificate("retail", "shop", references[i], fsmpb.CertificateObservation_KIND_REMOVED, outcome)
+	}
+	b.sees("Namespace shop was deleted", "Namespace shop was not deleted, because", "Namespace shop was kept")
+	require.NotContains(t, b.text(), "volume claims")
+}
+
+func TestRefusedDialogKeepsTheChoice(t *testing.T) {
+	t.Parallel()
+	f, b := withData(t, "operator")
+	leave := func(name string) {
+		reference := &fsmpb.Object_Reference{Reference: f.View().ClusterReference("retail", "shop", name)}
+		f.Must(fsmpb.NewCommand(&fsmpb.DeleteObject{Object: &fsmpb.Object{Kind: reference}}))
+	}
+	leave("east")
+	b.open("/actions/update?object=retail/shop")
+	b.clickOn(`document.querySelector("[value=confirmed]")`)
+	b.clickOn(`document.querySelector("[name=name]")`)
+	b.press("shop")
+	leave("west")
+	b.click("Update and delete")
+	b.sees("the state changed while the dialog was open")
+	require.Equal(t, "confirmed", b.value(`document.querySelector("[name=choice]:checked").value`))
 }

@@ -138,7 +138,7 @@ func (s *sharedPool) stopChainByRestore() {
 // again.
 func (s *sharedPool) followStatus() {
 	steps := s.runPrinted(s.awaitAdvice("keysteward restore status").Command)
-	const confirm = "keysteward restore confirm --validators-stopped --wait --hold-deposits"
+	const confirm = "keysteward restore confirm --validators-stopped --wait"
 	require.Contains(s, steps, "keysteward tokens confirm --all")
 	require.Contains(s, steps, confirm)
 	s.runPrinted("keysteward tokens confirm --all")

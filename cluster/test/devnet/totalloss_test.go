@@ -49,7 +49,7 @@ func TestTotalLossIsRestoredFromABackup(t *testing.T) {
 	// An operator needs time for the checks, while the proxy reports every second.
 	require.NoError(t, sleep.For(t.Context(), 2*time.Minute))
 	began := s.Now()
-	s.logf(t, "%s", s.keysteward(t, "restore", "confirm", "--validators-stopped", "--wait", "--hold-deposits"))
+	s.logf(t, "%s", s.keysteward(t, "restore", "confirm", "--validators-stopped", "--wait"))
 	s.await(t, "an attestation", 3, func() bool { return p.status().Working })
 	s.logf(t, "the pool signed %d slots after restore confirm; an epoch has %d", s.Now()-began, s.FirstSlot(1))
 	require.LessOrEqual(t, s.Now()-began, s.FirstSlot(3)+1)

@@ -290,7 +290,7 @@ func (d *izarTest) restoreWhileSending(backup string) {
 	require.Error(d.t, early.wait())
 	require.Contains(d.t, early.errs.String(), "keysteward restore status")
 	close(d.chain.fates)
-	d.must("restore", "confirm", "--validators-stopped", "--without-chain-check", "--hold-deposits", "--wait")
+	d.must("restore", "confirm", "--validators-stopped", "--without-chain-check", "--wait")
 }
 
 func (d *izarTest) killNode(i int, losesDisk bool) {

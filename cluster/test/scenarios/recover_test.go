@@ -141,7 +141,7 @@ func (l *launcher) confirmRecovery(t *testing.T, book *runbook) {
 		out, err = book.run(t, l, quorumLost, "keysteward restore status")
 		return err == nil && strings.Contains(out, "ready to confirm: ")
 	}, 2*patience, pollTime, "%s", latest(&out))
-	require.Contains(t, out, ": keysteward restore confirm --validators-stopped --wait --hold-deposits\n")
+	require.Contains(t, out, ": keysteward restore confirm --validators-stopped --wait\n")
 	book.mustRun(t, l, backupAndRestore, "keysteward restore confirm --validators-stopped --wait")
 	book.mustRun(t, l, backupAndRestore, "keysteward keys confirm-stopped --all-adopted")
 	status, answer := l.requestKeys(t, "before", 2) // the pod gets the same keys

@@ -50,6 +50,9 @@ certificate can have is left out, because a release that has one must still upgr
 {{- if not (or .sectionName .port) -}}
 {{- fail (printf "httpRoute.parentRefs must name the HTTPS listener of %s as sectionName or port, or an HTTP listener would serve the API in plain text too: `kubectl describe gateways -A` lists them" .name) -}}
 {{- end -}}
+{{- if or (eq (int .port) 80) (has .sectionName (list "http" "web")) -}}
+{{- fail (printf "httpRoute.parentRefs names the HTTP listener of %s (port 80, or sectionName http or web), which would carry tokens and private keys in plain text: name its HTTPS listener, which `kubectl describe gateways -A` lists" .name) -}}
+{{- end -}}
 {{- end -}}
 {{- if not (include "keysteward.routeHosts" . | fromJsonArray) -}}
 {{- fail "httpRoute.enabled needs a host name, not only an IP address: set oidc.redirectUrl, publicNames or httpRoute.hostnames" -}}

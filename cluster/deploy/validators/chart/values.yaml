@@ -77,8 +77,8 @@ networkPolicy:
 # More than four epochs (1536 s): a stopping pod signs that long if no other pod takes its keys.
 terminationGracePeriodSeconds: 1600
 
-# The value `pods` of Keysteward's chart must allow this account. Only one release in a namespace
-# can create it.
+# The value `pods` of Keysteward's chart must allow this account. The first release in a namespace
+# creates it, and `helm uninstall` keeps it for the others.
 serviceAccount: {name: validator, create: true, annotations: {}, labels: {}}
 
 keysteward:

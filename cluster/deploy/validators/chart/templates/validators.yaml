@@ -8,15 +8,16 @@
 {{- include "validators.checkFeeRecipient" . }}
 {{- $name := include "validators.fullname" . }}
 {{- $labels := dict "app.kubernetes.io/name" "validators" "app.kubernetes.io/instance" $name | toJson }}
-{{- if and .Values.serviceAccount.create (include "validators.claim" (dict "root" . "object" (print "ServiceAccount " .Values.serviceAccount.name))) }}
+{{- /* Other releases use the account too, so it outlives this one. Helm would refuse to take over one that another release has left. */}}
+{{- $existing := and .Values.serviceAccount.create (lookup "v1" "ServiceAccount" .Release.Namespace .Values.serviceAccount.name) | default dict }}
+{{- $isOthers := and $existing (ne (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $existing) .Release.Name) }}
+{{- if and .Values.serviceAccount.create (not $isOthers) (include "validators.claim" (dict "root" . "object" (print "ServiceAccount " .Values.serviceAccount.name))) }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ .Values.serviceAccount.name | quote }}
   labels: {{ merge (fromJson $labels) (.Values.serviceAccount.labels | default dict) | toJson }}
-  {{- with .Values.serviceAccount.annotations }}
-  annotations: {{ toJson . }}
-  {{- end }}
+  annotations: {{ merge (dict) (.Values.serviceAccount.annotations | default dict) (dict "helm.sh/resource-policy" "keep") | toJson }}
 automountServiceAccountToken: false
 {{- end }}
 {{- $ca := .Values.keysteward.caConfigMap }}
