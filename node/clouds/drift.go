@@ -190,12 +190,14 @@ func (d *driftCheck) checkClouds(ctx context.Context, view *fsm.View, found *inv
 		}
 		cloud := cloudOf(view, row)
 		n := have[cloud.GetNamespace()]
-		labeled := n != nil && plannedMeta(cloud).isSetOn(n)
+		planned := plannedMeta(cloud)
+		labeled := n != nil && planned.isSetOn(n) && planned.labels[labelDefaultLevel] == ""
 		// A differing label is not always drift: another cloud in the same namespace may set the
 		// label to another value. So compare again with the merged labels of all clouds in the
 		// namespace.
 		if n != nil && !labeled {
 			merged, _ := d.worker.mergedNamespaceMeta(view, cloud.GetNamespace())
+			merged.applyDefaultLevel(n)
 			labeled = merged.isSetOn(n)
 		}
 		if !labeled || repairFails(row) || !slices.Equal(d.worker.remarks(ctx, d.c, view, row, n), row.GetRemarks()) {

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	core "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
 )
 
 // labelDefaultLevel takes the place of a Pod Security level in a cloud that a caller with limits has
@@ -18,22 +19,50 @@ const (
 	labelEnforce      = podSecurityPrefix + "enforce"
 )
 
+// annotationStartLevel has the labels of Pod Security that [labelDefaultLevel] stands for in a
+// namespace. The labels themselves cannot say that, because another cloud in the namespace may set
+// them for a while.
+const annotationStartLevel = "keysteward.io/start-pod-security"
+
 // applyDefaultLevel adds the labels of Pod Security that [labelDefaultLevel] stands for. The
 // argument n is nil if the namespace does not exist, or cannot be read.
 func (m namespaceMeta) applyDefaultLevel(n *core.Namespace) {
-	level := m.labels[labelDefaultLevel]
-	if level == "" || m.labels[labelEnforce] != "" {
+	if m.labels[labelDefaultLevel] == "" {
 		return
 	}
-	// Without "warn", Kubernetes silently accepts a Deployment and then rejects its pods.
-	defaults := map[string]string{labelEnforce: level, podSecurityPrefix + "warn": level}
+	start := m.startLevel(n)
+	m.annotations[annotationStartLevel] = start.String()
+	if m.labels[labelEnforce] != "" {
+		return
+	}
 	if n != nil {
-		clear(defaults)
-		for name, owners := range ownersOf(n, labelFields) {
-			if owners.ours && strings.HasPrefix(name, podSecurityPrefix) {
-				defaults[name] = n.Labels[name]
-			}
+		owners := ownersOf(n, labelFields)
+		maps.DeleteFunc(start, func(name, _ string) bool { return !owners[name].ours && len(owners[name].others) > 0 })
+	}
+	maps.Copy(m.labels, withoutKeysOf(start, m.labels))
+}
+
+func (m namespaceMeta) startLevel(n *core.Namespace) labels.Set {
+	level := m.labels[labelDefaultLevel]
+	// Without "warn", Kubernetes silently accepts a Deployment and then rejects its pods.
+	strict := labels.Set{labelEnforce: level, podSecurityPrefix + "warn": level}
+	if n == nil {
+		return strict
+	}
+	if text, isKnown := n.Annotations[annotationStartLevel]; isKnown {
+		if start, err := labels.ConvertSelectorToLabelsMap(text); err == nil {
+			return start
+		}
+		return strict
+	}
+	if m.labels[labelEnforce] != "" {
+		return strict // The present level is another cloud's.
+	}
+	start := labels.Set{}
+	for name, owners := range ownersOf(n, labelFields) {
+		if owners.ours && strings.HasPrefix(name, podSecurityPrefix) {
+			start[name] = n.Labels[name]
 		}
 	}
-	maps.Copy(m.labels, withoutKeysOf(defaults, m.labels))
+	return start
 }
