@@ -163,7 +163,12 @@ func (w cloudTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 		// about it. A termination settles that without applying any settings, so it keeps the
 		// cloud's namespace.
 		keepsNamespace = keepsNamespace || (c.GetDisputed() != nil && !IsUp(c))
-		c.Disputed = nil
+		// The next instantiation would apply the backup's objects, so a termination decides nothing
+		// about them.
+		isTakenDown := IsUp(o.GetCloud()) && !IsUp(c)
+		if !isTakenDown || !WithholdsParts(c) || !w.follows(disputesOutlastTerminations) {
+			c.Disputed = nil
+		}
 	}
 	w.appendAction(c, actionTexts[a.GetAction()])
 	w.dropRowsKeptForRemarks(c)

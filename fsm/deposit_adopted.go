@@ -1,6 +1,10 @@
 package fsm
 
-import "github.com/keysteward/keysteward/fsm/fsmpb"
+import (
+	"slices"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
 
 // An adopted key is a validator that the operator may have meant when she ordered keys. It may also
 // belong to another team that shares the mnemonic, so it is not due, and nothing can be counted on.
@@ -68,4 +72,15 @@ func (v *View) needsHeldDeposit(c keyRequest, wanted uint32) bool {
 	}
 	_, _, isEnough := v.findKeys(p, c.pool, int(wanted))
 	return !isEnough
+}
+
+// adoptedKeysToCome counts the keys of a request's pool that await an operator, if the request has
+// reserved an adopted key while others are unconfirmed. She may be confirming them in parts, and a
+// pod that started now would leave the rest without a validator.
+func (v *View) adoptedKeysToCome(r *fsmpb.Request) int {
+	isAdopted := func(pubkey []byte) bool { return v.Key(pubkey).GetAdopted() != nil }
+	if v.AdoptionHold(r.GetPool()) != AdoptedUnconfirmed || !slices.ContainsFunc(r.GetReserved(), isAdopted) {
+		return 0
+	}
+	return countWithPrefix(v.txn, tableKeys, indexAwaitsOperator, poolKey(r.GetPool()))
 }

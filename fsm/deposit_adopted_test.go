@@ -85,6 +85,19 @@ func TestPodsRunBesideUndecidedAdoptedKeys(t *testing.T) {
 	f.orders(0)
 }
 
+func TestPodWaitsWhileItsAdoptedKeysAreConfirmedInParts(t *testing.T) {
+	t.Parallel()
+	f, adopted := adopting(t, FeatureLevel)
+	f.waits("a", 4)
+	for _, key := range adopted {
+		f.pass(15)
+		f.waits("a", 4)
+		require.Equal(t, 4, f.outlook("a", 4).Keys)
+		f.confirmKey(key)
+	}
+	f.gets("a", 4, adopted...)
+}
+
 func TestPodStillWaitsForKeysThatAreDueBesideAdoptedOnes(t *testing.T) {
 	t.Parallel()
 	f, _ := adopting(t, FeatureLevel)

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -29,6 +30,14 @@ const (
 // the cloud's dispute.
 var settlingActions = []fsmpb.ActOnCloud_Action{
 	fsmpb.ActOnCloud_ACTION_INSTANTIATE, fsmpb.ActOnCloud_ACTION_UPDATE, fsmpb.ActOnCloud_ACTION_TERMINATE,
+}
+
+// WithholdsParts reports whether a cloud's dispute is about some of the backup's rights or settings,
+// and not only about whether the cloud or its namespace exists.
+func WithholdsParts(c *fsmpb.LogicalCloud) bool {
+	withheld := c.GetDisputed().GetWithheld()
+	isPart := func(entry string) bool { return !strings.HasPrefix(entry, WithheldDeletion) }
+	return slices.ContainsFunc(withheld, isPart) && !slices.Contains(withheld, WithheldAll)
 }
 
 // KeepsNamespace reports whether the termination of a cloud would keep its namespace without being

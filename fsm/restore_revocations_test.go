@@ -236,8 +236,9 @@ func TestDisputedCloudKeepsNamespaceAndStricterLimits(t *testing.T) {
 	require.EqualValues(t, 600, PlannedSettings(c).GetExpirationSeconds())
 	require.Equal(t, []string{"expiration"}, c.GetDisputed().GetWithheld())
 
-	require.Nil(t, r.act(terminate, "p", "c").GetDisputed())
+	require.True(t, WithholdsParts(r.act(terminate, "p", "c")))
 	require.True(t, IsKept(r.View().KubernetesCluster("cp", "k"), "ns", c.GetGeneration()))
+	require.Nil(t, r.act(terminate, "p", "c").GetDisputed())
 }
 
 func TestPoolIsDisputedUntilItIsApplied(t *testing.T) {

@@ -9,12 +9,12 @@ import (
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/node/clouds"
 )
 
@@ -186,31 +186,43 @@ func TestRestoreAdvisesNoFeeRecipientOfUnknownAge(t *testing.T) {
 		http.StatusConflict)
 }
 
+// withDisputedCloud restores a backup that was made before some of a cloud's rights were withdrawn.
+func withDisputedCloud(t *testing.T, withdraw func(*harness)) *harness {
+	t.Helper()
+	h, v, _ := restorable(t)
+	h.change(func(c *api.Config) { c.Clouds = clouds.NewSecrets(v, h.node) })
+	h.withCloud()
+	h.createAsAdmin(cloudUnderTest+"/user-permissions", permission("more", "other"))
+	h.act("instantiate")
+	_, file := h.verifiedBackup(v, "/v1/snapshot")
+	withdraw(h)
+	require.Equal(t, http.StatusOK, h.restore(file, "?forceOlder=true").Code)
+	h.node.Must(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: "node-a"}))
+	h.admin(http.MethodPost, "/v1/restore/confirm", confirmWithHold, http.StatusNoContent)
+	return h
+}
+
+func withdrawPermission(h *harness) {
+	h.admin(http.MethodDelete, cloudUnderTest+"/user-permissions/more", "", http.StatusNoContent)
+	h.act("update")
+}
+
+func (h *harness) observeRemovals() {
+	for _, reference := range []string{"r1", "r2"} {
+		h.observeCertificate(reference, fsmpb.CertificateObservation_KIND_REMOVED)
+	}
+}
+
 func TestDisputedCloudIsAppliedOnlyAfterADecision(t *testing.T) {
 	t.Parallel()
 	for action, withdraw := range map[string]func(*harness){
-		"update": func(h *harness) {
-			h.admin(http.MethodDelete, cloudUnderTest+"/user-permissions/more", "", http.StatusNoContent)
-			h.act("update")
-		},
+		"update":      withdrawPermission,
 		"instantiate": func(h *harness) { h.act("terminate") },
 	} {
-		h, v, _ := restorable(t)
-		h.change(func(c *api.Config) { c.Clouds = clouds.NewSecrets(v, h.node) })
-		h.withCloud()
-		h.createAsAdmin(cloudUnderTest+"/user-permissions", permission("more", "other"))
-		h.act("instantiate")
-		_, file := h.verifiedBackup(v, "/v1/snapshot")
-		withdraw(h)
-		require.Equal(t, http.StatusOK, h.restore(file, "?forceOlder=true").Code)
-		h.node.Must(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: "node-a"}))
-		h.admin(http.MethodPost, "/v1/restore/confirm", confirmWithHold, http.StatusNoContent)
-		for _, reference := range []string{"r1", "r2"} {
-			if action == "instantiate" {
-				h.observeCertificate(reference, fsmpb.CertificateObservation_KIND_REMOVED)
-			}
+		h := withDisputedCloud(t, withdraw)
+		if action == "instantiate" {
+			h.observeRemovals()
 		}
-
 		refused := h.do(access.RoleAdmin, http.MethodPost, cloudUnderTest+"/"+action, "")
 		require.Regexp(t, "keysteward apply .* keysteward restore accept p/c",
 			requireProblem(t, refused, http.StatusConflict, problem.Disputed, "").Detail)
@@ -219,4 +231,17 @@ func TestDisputedCloudIsAppliedOnlyAfterADecision(t *testing.T) {
 		h.act(action + "?endDispute=true")
 		require.Nil(t, h.cloud().GetDisputed())
 	}
+}
+
+func TestTerminationDecidesNothingAboutWithheldRights(t *testing.T) {
+	t.Parallel()
+	h := withDisputedCloud(t, withdrawPermission)
+	h.act("terminate")
+	h.observeRemovals()
+	for _, action := range []string{"instantiate", "terminate", "instantiate"} {
+		refused := h.do(access.RoleAdmin, http.MethodPost, cloudUnderTest+"/"+action, "")
+		requireProblem(t, refused, http.StatusConflict, problem.Disputed, "")
+	}
+	h.act("terminate?endDispute=true")
+	h.act("instantiate")
 }
