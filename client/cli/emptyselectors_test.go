@@ -29,7 +29,14 @@ func TestEmptySelectorIsAnErrorInEveryCommand(t *testing.T) {
 				err = prepare(a, cmd, nil)
 			}
 			inPod := slices.Contains([]string{"allocate", "hold", "signer-proxy"}, cmd.Name())
-			assert.Equal(t, !inPod || (cmd.Name() == "allocate" && name == "pool"), err != nil, "%s --%s", cmd.CommandPath(), name)
+			assert.Equal(
+				t,
+				!inPod || (cmd.Name() == "allocate" && name == "pool"),
+				err != nil,
+				"%s --%s",
+				cmd.CommandPath(),
+				name,
+			)
 		}
 	}
 	require.Len(t, seen, len(kit.Selectors), "each selector is a flag")
@@ -57,5 +64,16 @@ func TestUnsetVariableListsNothing(t *testing.T) {
 		assert.Equal(t, ExitUsage, got.code, args)
 		assert.Contains(t, got.err, "is empty")
 		assert.Empty(t, got.out)
+	}
+}
+
+func TestPermissionMovesFromUsersToGroups(t *testing.T) {
+	t.Parallel()
+	a := &kit.App{LookupEnv: func(string) (string, bool) { return "", false }}
+	for groups, isValid := range map[string]bool{"team": true, "": false} {
+		cmd, _, err := newRootCommand(a).Find([]string{"clouds", "permissions", "update"})
+		require.NoError(t, err)
+		require.NoError(t, cmd.ParseFlags([]string{"--users", "", "--groups", groups}))
+		assert.Equal(t, isValid, prepare(a, cmd, nil) == nil, groups)
 	}
 }

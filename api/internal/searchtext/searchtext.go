@@ -98,7 +98,14 @@ func isName(text string, from, to int) bool {
 }
 
 func hasWholeNumbers(text string, from, to int) bool {
-	splitsNumber := func(at int) bool { return 0 < at && at < len(text) && isDigit(text[at-1]) && isDigit(text[at]) }
+	splitsNumber := func(at int) bool {
+		if at == 0 || at == len(text) || !isDigit(text[at-1]) || !isDigit(text[at]) {
+			return false
+		}
+		// Digits before a letter belong to a hash, as in the name of a Deployment's pod.
+		rest := strings.TrimLeft(text[at:], "0123456789")
+		return rest == "" || !isLetter(rest[0])
+	}
 	inKey := strings.HasSuffix(strings.TrimRight(text[:from], hexDigits), "0x")
 	return inKey || (!splitsNumber(from) && !splitsNumber(to))
 }
@@ -107,9 +114,9 @@ const hexDigits = "0123456789abcdef"
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
-func isInName(c byte) bool {
-	return c == '-' || c == '_' || 'a' <= c && c <= 'z' || isDigit(c)
-}
+func isLetter(c byte) bool { return 'a' <= c && c <= 'z' }
+
+func isInName(c byte) bool { return c == '-' || c == '_' || isLetter(c) || isDigit(c) }
 
 func (s Search) inShortened(text string) bool {
 	for {

@@ -25,6 +25,7 @@ func TestSearchMatchesTexts(t *testing.T) {
 	}
 	assert.True(t, Parse(" v-15 ").In(sentence))
 	assert.False(t, Parse("5").In("ns/v-15"))
+	assert.True(t, Parse("web-7d5").In("ns/web-7d59c86f4-x2k9p"))
 	for name, want := range map[string]bool{
 		"ns/v-1": true, "ns/v-1-abc": true, "ns/v-10-abc": false, "ns/v-10 ns/v-1": true,
 	} {

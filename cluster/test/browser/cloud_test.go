@@ -167,6 +167,7 @@ func TestRefusedDialogKeepsTheChoice(t *testing.T) {
 	b.clickOn(`document.querySelector("[name=name]")`)
 	b.press("shop")
 	leave("west")
+	b.offline.Store(true) // The refusal is a failed request.
 	b.click("Update and delete")
 	b.sees("the state changed while the dialog was open")
 	require.Equal(t, "confirmed", b.value(`document.querySelector("[name=choice]:checked").value`))

@@ -49,7 +49,7 @@ spec: {namespaces: [default], payer: external, withdrawalAddress: "0x%s", feeRec
 	w.alarms.Must("deposits-stopped")
 	customer := w.newAccount(t, execution)
 	w.keysteward(t, "keys", "generate", "--pool", "acme", "--count", strconv.Itoa(p.count),
-		"--out", w.Path("deposit_data.json"))
+		"--out", w.Path("deposit_data.json"), "--no-earlier-files")
 	paid := w.pay(t, execution, customer, w.Path("deposit_data.json"))
 	require.ElementsMatch(t, paid, w.keysIn(t, wire.KeyStateOffered))
 
