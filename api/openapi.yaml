@@ -3749,7 +3749,6 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/KeepNamespace"}
         - {$ref: "#/components/parameters/DeleteNamespace"}
-        - {$ref: "#/components/parameters/EndDispute"}
       responses:
         "202":
           description: Accepted; the present status.
@@ -4664,7 +4663,7 @@ components:
     EndDispute:
       name: endDispute
       in: query
-      description: Apply the cloud's objects although a restore has left the cloud disputed. They are the backup's, except for those that you have changed since, so this can bring back rights that were withdrawn. Without it, a disputed cloud gets 409 `disputed`. `terminate` needs it only for a cloud that was terminated during its dispute, which it ends without applying anything.
+      description: Apply the cloud's objects although a restore has left the cloud disputed. They are the backup's, except for those that you have changed since, so this can bring back rights that were withdrawn. Without it, a disputed cloud gets 409 `disputed`.
       schema: {type: boolean, default: false}
     KeepNamespace:
       name: keepNamespace

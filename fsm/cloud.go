@@ -165,8 +165,7 @@ func (w cloudTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 		keepsNamespace = keepsNamespace || (c.GetDisputed() != nil && !IsUp(c))
 		// The next instantiation would apply the backup's objects, so a termination decides nothing
 		// about them.
-		isTakenDown := IsUp(o.GetCloud()) && !IsUp(c)
-		if !isTakenDown || !WithholdsParts(c) || !w.follows(disputesOutlastTerminations) {
+		if IsUp(c) || !WithholdsParts(c) || !w.follows(disputesOutlastTerminations) {
 			c.Disputed = nil
 		}
 	}

@@ -74,13 +74,10 @@ func (v *View) needsHeldDeposit(c keyRequest, wanted uint32) bool {
 	return !isEnough
 }
 
-// adoptedKeysToCome counts the keys of a request's pool that await an operator, if the request has
-// reserved an adopted key while others are unconfirmed. She may be confirming them in parts, and a
-// pod that started now would leave the rest without a validator.
-func (v *View) adoptedKeysToCome(r *fsmpb.Request) int {
+// getsAdoptedKeysInParts reports whether a request has reserved an adopted key while others are
+// undecided. The operator may be confirming or moving them in parts, and a pod that started now
+// would leave the rest without a validator.
+func (v *View) getsAdoptedKeysInParts(r *fsmpb.Request) bool {
 	isAdopted := func(pubkey []byte) bool { return v.Key(pubkey).GetAdopted() != nil }
-	if v.AdoptionHold(r.GetPool()) != AdoptedUnconfirmed || !slices.ContainsFunc(r.GetReserved(), isAdopted) {
-		return 0
-	}
-	return countWithPrefix(v.txn, tableKeys, indexAwaitsOperator, poolKey(r.GetPool()))
+	return v.AdoptionHold(r.GetPool()) != NoAdoptionHold && slices.ContainsFunc(r.GetReserved(), isAdopted)
 }

@@ -98,6 +98,23 @@ func TestPodWaitsWhileItsAdoptedKeysAreConfirmedInParts(t *testing.T) {
 	f.gets("a", 4, adopted...)
 }
 
+func TestPodWaitsWhileItsAdoptedKeysAreMovedInParts(t *testing.T) {
+	t.Parallel()
+	f, adopted := adopting(t, FeatureLevel)
+	f.putPool("main")
+	f.adjust = func(a *fsmpb.AllocateToSigner) { a.Pool = "main" }
+	for _, key := range adopted {
+		f.confirmKey(key)
+	}
+	f.waits("a", 4)
+	for _, key := range adopted {
+		f.pass(15)
+		f.waits("a", 4)
+		f.ok(&fsmpb.MoveKeys{Pubkeys: [][]byte{key}, Pool: "main"})
+	}
+	f.gets("a", 4, adopted...)
+}
+
 func TestPodStillWaitsForKeysThatAreDueBesideAdoptedOnes(t *testing.T) {
 	t.Parallel()
 	f, _ := adopting(t, FeatureLevel)

@@ -263,6 +263,6 @@ const (
 	// No key of a seed is offered before its earlier deposit data is registered, unless the seed was
 	// generated for this cluster.
 	givenSeedsMayHaveOffers rule = ReturnLevel
-	// Taking a cloud down does not end a dispute about its parts.
+	// Terminating a cloud does not end a dispute about its parts.
 	disputesOutlastTerminations rule = ReturnLevel
 )

@@ -61,9 +61,7 @@ func refuseDisputed(c *httpserver.Call, action fsmpb.ActOnCloud_Action) error {
 		return err
 	}
 	k, err := findCloudIf(c, func(k *fsmpb.LogicalCloud) bool {
-		// Terminating a cloud again would end its dispute, and so allow its instantiation.
-		applies := action == fsmpb.ActOnCloud_ACTION_INSTANTIATE ||
-			(action == fsmpb.ActOnCloud_ACTION_TERMINATE && fsm.WithholdsParts(k))
+		applies := action == fsmpb.ActOnCloud_ACTION_INSTANTIATE
 		if fsm.IsUp(k) {
 			applies = action == fsmpb.ActOnCloud_ACTION_UPDATE
 		}

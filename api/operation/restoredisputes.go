@@ -103,7 +103,7 @@ func actionForBackup(c *fsmpb.LogicalCloud) string {
 	switch {
 	case fsm.IsUp(c):
 		return "update"
-	case slices.Contains(c.GetDisputed().GetWithheld(), fsm.WithheldAll):
+	case slices.Contains(c.GetDisputed().GetWithheld(), fsm.WithheldAll), fsm.WithholdsParts(c):
 		return "instantiate"
 	}
 	return "terminate"

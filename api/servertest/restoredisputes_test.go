@@ -237,11 +237,11 @@ func TestTerminationDecidesNothingAboutWithheldRights(t *testing.T) {
 	t.Parallel()
 	h := withDisputedCloud(t, withdrawPermission)
 	h.act("terminate")
+	h.act("terminate?keepNamespace=true")
 	h.observeRemovals()
-	for _, action := range []string{"instantiate", "terminate", "instantiate"} {
-		refused := h.do(access.RoleAdmin, http.MethodPost, cloudUnderTest+"/"+action, "")
-		requireProblem(t, refused, http.StatusConflict, problem.Disputed, "")
-	}
-	h.act("terminate?endDispute=true")
-	h.act("instantiate")
+	refused := h.do(access.RoleAdmin, http.MethodPost, cloudUnderTest+"/instantiate", "")
+	requireProblem(t, refused, http.StatusConflict, problem.Disputed, "")
+	require.EqualValues(t, "instantiate", read[wire.Restore](t, h.get("/v1/restore")).Disputes[0].Action)
+	h.act("instantiate?endDispute=true")
+	require.Nil(t, h.cloud().GetDisputed())
 }

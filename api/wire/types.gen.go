@@ -7092,7 +7092,7 @@ type GetLogicalCloudParamsConsistency string
 
 // ApplyLogicalCloudParams defines parameters for ApplyLogicalCloud.
 type ApplyLogicalCloudParams struct {
-	// EndDispute Apply the cloud's objects although a restore has left the cloud disputed. They are the backup's, except for those that you have changed since, so this can bring back rights that were withdrawn. Without it, a disputed cloud gets 409 `disputed`. `terminate` needs it only for a cloud that was terminated during its dispute, which it ends without applying anything.
+	// EndDispute Apply the cloud's objects although a restore has left the cloud disputed. They are the backup's, except for those that you have changed since, so this can bring back rights that were withdrawn. Without it, a disputed cloud gets 409 `disputed`.
 	EndDispute EndDispute `form:"endDispute,omitempty" json:"endDispute,omitempty,omitzero"`
 }
 
@@ -7160,7 +7160,7 @@ type GetKubeconfigParams struct {
 
 // InstantiateLogicalCloudParams defines parameters for InstantiateLogicalCloud.
 type InstantiateLogicalCloudParams struct {
-	// EndDispute Apply the cloud's objects although a restore has left the cloud disputed. They are the backup's, except for those that you have changed since, so this can bring back rights that were withdrawn. Without it, a disputed cloud gets 409 `disputed`. `terminate` needs it only for a cloud that was terminated during its dispute, which it ends without applying anything.
+	// EndDispute Apply the cloud's objects although a restore has left the cloud disputed. They are the backup's, except for those that you have changed since, so this can bring back rights that were withdrawn. Without it, a disputed cloud gets 409 `disputed`.
 	EndDispute EndDispute `form:"endDispute,omitempty" json:"endDispute,omitempty,omitzero"`
 }
 
@@ -7238,9 +7238,6 @@ type TerminateLogicalCloudParams struct {
 
 	// DeleteNamespace Delete the namespace even if it has volume claims, in every cluster that the cloud leaves. A namespace that an operator asked to keep, that another cloud uses, or that Keysteward did not create still stays. With it, `terminate` is also accepted while the cloud is Terminating.
 	DeleteNamespace DeleteNamespace `form:"deleteNamespace,omitempty" json:"deleteNamespace,omitempty,omitzero"`
-
-	// EndDispute Apply the cloud's objects although a restore has left the cloud disputed. They are the backup's, except for those that you have changed since, so this can bring back rights that were withdrawn. Without it, a disputed cloud gets 409 `disputed`. `terminate` needs it only for a cloud that was terminated during its dispute, which it ends without applying anything.
-	EndDispute EndDispute `form:"endDispute,omitempty" json:"endDispute,omitempty,omitzero"`
 }
 
 // PreviewTerminationParams defines parameters for PreviewTermination.
@@ -7265,7 +7262,7 @@ type UpdateLogicalCloudParams struct {
 	// AdoptNamespace `PROVIDER/CLUSTER/NAMESPACE`, or several separated by commas. The cloud gets its namespace in that cluster with all its content, although Keysteward did not create it for the project (`namespace-not-owned`). 403 for a caller with limits, unless its credential names the namespace.
 	AdoptNamespace string `form:"adoptNamespace,omitempty" json:"adoptNamespace,omitempty,omitzero"`
 
-	// EndDispute Apply the cloud's objects although a restore has left the cloud disputed. They are the backup's, except for those that you have changed since, so this can bring back rights that were withdrawn. Without it, a disputed cloud gets 409 `disputed`. `terminate` needs it only for a cloud that was terminated during its dispute, which it ends without applying anything.
+	// EndDispute Apply the cloud's objects although a restore has left the cloud disputed. They are the backup's, except for those that you have changed since, so this can bring back rights that were withdrawn. Without it, a disputed cloud gets 409 `disputed`.
 	EndDispute EndDispute `form:"endDispute,omitempty" json:"endDispute,omitempty,omitzero"`
 
 	// KeepNamespace Keep the namespace with its content in every cluster that the cloud leaves. With it, `terminate` is also accepted while the cloud is Terminating.
