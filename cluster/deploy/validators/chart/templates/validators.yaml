@@ -9,7 +9,7 @@
 {{- $name := include "validators.fullname" . }}
 {{- $labels := dict "app.kubernetes.io/name" "validators" "app.kubernetes.io/instance" $name | toJson }}
 {{- /* Other releases use the account too, so it outlives this one. Helm would refuse to take over one that another release has left. */}}
-{{- $existing := and .Values.serviceAccount.create (lookup "v1" "ServiceAccount" .Release.Namespace .Values.serviceAccount.name) | default dict }}
+{{- $existing := and .Values.serviceAccount.create .Values.serviceAccount.name (lookup "v1" "ServiceAccount" .Release.Namespace .Values.serviceAccount.name) | default dict }}
 {{- $isOthers := and $existing (ne (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $existing) .Release.Name) }}
 {{- if and .Values.serviceAccount.create (not $isOthers) (include "validators.claim" (dict "root" . "object" (print "ServiceAccount " .Values.serviceAccount.name))) }}
 apiVersion: v1
