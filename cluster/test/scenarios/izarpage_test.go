@@ -29,5 +29,9 @@ func TestManualForIzarWorks(t *testing.T) {
 		{text: "cat heze/validators/*.log | grep -c 'no vote on the payload' || true", output: []string{"0"}},
 	}
 
+	// The build has the lowest priority, so other tests would starve it. Linux compares priorities
+	// only within a session.
+	tryIt = strings.ReplaceAll(tryIt, "    keysteward pq build", "    setsid --wait keysteward pq build")
+
 	requirePrinted(t, t.TempDir(), slices.Concat(start, printedCommands(t, tryIt), afterwards))
 }
