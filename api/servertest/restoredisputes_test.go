@@ -241,7 +241,7 @@ func TestTerminationDecidesNothingAboutWithheldRights(t *testing.T) {
 	h.observeRemovals()
 	refused := h.do(access.RoleAdmin, http.MethodPost, cloudUnderTest+"/instantiate", "")
 	requireProblem(t, refused, http.StatusConflict, problem.Disputed, "")
-	require.EqualValues(t, "instantiate", read[wire.Restore](t, h.get("/v1/restore")).Disputes[0].Action)
+	require.Equal(t, "instantiate", read[wire.Restore](t, h.get("/v1/restore")).Disputes[0].Action)
 	h.act("instantiate?endDispute=true")
 	require.Nil(t, h.cloud().GetDisputed())
 }

@@ -41,7 +41,8 @@ func TestLimitedCallerLearnsOfTheDefaultLevel(t *testing.T) {
 	lead := " --token-file " + token
 	const note = "namespace api starts at the Pod Security level restricted"
 	apply := "apply -f " + writeFile(t, `{apiVersion: keysteward.io/v1, kind: LogicalCloud,
-  metadata: {project: shop, name: api}, spec: {namespace: api, users: [ci], clusters: [acme/eu], clusterRoles: [edit]}}`)
+  metadata: {project: shop, name: api},
+  spec: {namespace: api, users: [ci], clusters: [acme/eu], clusterRoles: [edit]}}`)
 	require.Contains(t, sh.do(t, apply+lead), note)
 	require.Contains(t, sh.do(t, apply+lead), "shop/api: unchanged")
 	const create = "clouds create shop second --namespace api --user ci"

@@ -72,22 +72,23 @@ func TestCertificateHasThePublicNames(t *testing.T) {
 
 func TestUnusablePublicValuesAreRejected(t *testing.T) {
 	t.Parallel()
+	const route = `httpRoute={"enabled":true,"parentRefs":[{`
 	for values, says := range map[string]string{
-		`publicNames=["https://a.test"]`:                                                        "without https://",
-		`publicNames=["a.test:443"]`:                                                            "expected a host name",
-		`publicNames=["*.a.test"]`:                                                              "expected a host name",
-		`publicNames=["0.0.0.0"]`:                                                               "expected a host name",
-		`publicNames=["192.0.2.300"]`:                                                           "expected a host name",
-		`publicNames=["192.0.2.7"],ingress.enabled=true`:                                        "ingress.enabled needs a host name",
-		`httpRoute={"enabled":true,"parentRefs":[{"name":"g"}]}`:                                "must name the HTTPS listener of g",
-		`httpRoute={"enabled":true,"parentRefs":[{"name":"g","port":80}]}`:                      "names the HTTP listener of g",
-		`httpRoute={"enabled":true,"parentRefs":[{"name":"g","sectionName":"http"}]}`:           "names the HTTP listener of g",
-		`httpRoute.enabled=true`:                                                                "needs httpRoute.parentRefs",
-		`httpRoute={"enabled":true,"parentRefs":[{"name":"g","port":443}]}`:                     "httpRoute.enabled needs a host name",
-		`httpRoute={"enabled":true,"parentRefs":[{"name":"g","port":1}],"hostnames":["a:443"]}`: "https:// or port",
-		`service.publicPort=8200`:                                                               "the API already uses port 8200",
-		`pods=[],allowedNamespaces=["a"]`:                                                       "allowedNamespaces needs pods",
-		`pods=[],leaderService={"type":"LoadBalancer"}`:                                         "leaderService needs pods",
+		`publicNames=["https://a.test"]`:                       "without https://",
+		`publicNames=["a.test:443"]`:                           "expected a host name",
+		`publicNames=["*.a.test"]`:                             "expected a host name",
+		`publicNames=["0.0.0.0"]`:                              "expected a host name",
+		`publicNames=["192.0.2.300"]`:                          "expected a host name",
+		`publicNames=["192.0.2.7"],ingress.enabled=true`:       "ingress.enabled needs a host name",
+		route + `"name":"g"}]}`:                                "must name the HTTPS listener of g",
+		route + `"name":"g","port":80}]}`:                      "names the HTTP listener of g",
+		route + `"name":"g","sectionName":"http"}]}`:           "names the HTTP listener of g",
+		`httpRoute.enabled=true`:                               "needs httpRoute.parentRefs",
+		route + `"name":"g","port":443}]}`:                     "httpRoute.enabled needs a host name",
+		route + `"name":"g","port":1}],"hostnames":["a:443"]}`: "https:// or port",
+		`service.publicPort=8200`:                              "the API already uses port 8200",
+		`pods=[],allowedNamespaces=["a"]`:                      "allowedNamespaces needs pods",
+		`pods=[],leaderService={"type":"LoadBalancer"}`:        "leaderService needs pods",
 	} {
 		out, err := template(t, "--set-json", values)
 		require.Error(t, err, values)

@@ -98,6 +98,7 @@ func (f *cloudActionFlags) run(cmd *cobra.Command, a *kit.App, args []string) er
 	if f.wait && !cmd.Flags().Changed("timeout") {
 		f.Timeout = waitTimeout
 	}
+	//nolint:contextcheck // After a question, the time limit starts again from the command's context.
 	return f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 		if f.dryRun {
 			return f.showTermination(ctx, cmd, c, args[0], args[1])
