@@ -160,8 +160,7 @@ func (w cloudTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 	keepsNamespace := a.GetKeepNamespace() || c.GetKeepNamespace()
 	if slices.Contains(settlingActions, a.GetAction()) {
 		// A cloud is disputed if a restore found that the backup and the replaced state disagree
-		// about it. A termination settles that without applying any settings, so it keeps the
-		// cloud's namespace.
+		// about it. A termination applies neither version, so it keeps the cloud's namespace.
 		keepsNamespace = keepsNamespace || (c.GetDisputed() != nil && !IsUp(c))
 		// The next instantiation would apply the backup's objects, so a termination decides nothing
 		// about them.

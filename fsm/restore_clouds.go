@@ -27,7 +27,7 @@ const (
 )
 
 // settlingActions are the actions with which an operator decides what a cloud should be. They end
-// the cloud's dispute.
+// the cloud's dispute, except for a termination while [WithholdsParts] is true.
 var settlingActions = []fsmpb.ActOnCloud_Action{
 	fsmpb.ActOnCloud_ACTION_INSTANTIATE, fsmpb.ActOnCloud_ACTION_UPDATE, fsmpb.ActOnCloud_ACTION_TERMINATE,
 }
