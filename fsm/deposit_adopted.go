@@ -74,10 +74,23 @@ func (v *View) needsHeldDeposit(c keyRequest, wanted uint32) bool {
 	return !isEnough
 }
 
-// getsAdoptedKeysInParts reports whether a request has reserved an adopted key while others are
-// undecided. The operator may be confirming or moving them in parts, and a pod that started now
-// would leave the rest without a validator.
-func (v *View) getsAdoptedKeysInParts(r *fsmpb.Request) bool {
+// adoptedKeysToCome counts the undecided adopted keys that a request may still get, if it has
+// reserved an adopted key. The operator may be confirming or moving them in parts, and a pod that
+// started now would leave the rest without a validator.
+func (v *View) adoptedKeysToCome(r *fsmpb.Request) int {
 	isAdopted := func(pubkey []byte) bool { return v.Key(pubkey).GetAdopted() != nil }
-	return v.AdoptionHold(r.GetPool()) != NoAdoptionHold && slices.ContainsFunc(r.GetReserved(), isAdopted)
+	if v.AdoptionHold(r.GetPool()) == NoAdoptionHold || !slices.ContainsFunc(r.GetReserved(), isAdopted) {
+		return 0
+	}
+	toCome := 0
+	for k := range rows(v.txn, tableKeys, indexHoldsDeposits) {
+		mayBeMoved := PoolID(k) == 0 && r.GetPool() != 0
+		if mayBeMoved || (isUnconfirmed(k) && PoolID(k) == r.GetPool()) {
+			toCome++
+		}
+		if toCome >= int(r.GetWant()) {
+			break
+		}
+	}
+	return toCome
 }

@@ -115,6 +115,25 @@ func TestPodWaitsWhileItsAdoptedKeysAreMovedInParts(t *testing.T) {
 	f.gets("a", 4, adopted...)
 }
 
+func TestPodDoesNotWaitForAdoptedKeysThatCannotCompleteItsRequest(t *testing.T) {
+	t.Parallel()
+	for _, isLeftInDefault := range []bool{false, true} {
+		f, adopted := adopting(t, FeatureLevel)
+		for _, key := range adopted[:3] {
+			f.confirmKey(key)
+		}
+		if isLeftInDefault {
+			f.putPool("main")
+			f.adjust = func(a *fsmpb.AllocateToSigner) { a.Pool = "main" }
+			f.confirmKey(adopted[3])
+			f.ok(&fsmpb.MoveKeys{Pubkeys: adopted[:3], Pool: "main"})
+		}
+		f.waits("a", 10)
+		f.pass(15)
+		require.Equal(t, 3, f.outlook("a", 10).Keys)
+	}
+}
+
 func TestPodStillWaitsForKeysThatAreDueBesideAdoptedOnes(t *testing.T) {
 	t.Parallel()
 	f, _ := adopting(t, FeatureLevel)

@@ -76,13 +76,12 @@ func (v *View) awaitsMoreKeys(r *fsmpb.Request, holders []formerHolder, short in
 	}
 	pool := r.GetPool()
 	due := dueKeys(v.txn, v.Meta(), pool) - pausedFreeKeys(v.txn, pool)
+	awaited := awaitedKeys(v.txn, v.Meta(), pool)
+	due -= awaited
+	awaited = max(awaited, v.adoptedKeysToCome(r))
 	isReplaced := func(h formerHolder) bool { return h.isRecent() || areSiblings(h.pod, r.GetPod()) }
-	replacesPod := slices.ContainsFunc(holders, isReplaced)
-	if !replacesPod && v.getsAdoptedKeysInParts(r) {
-		return true
-	}
-	if due < short || replacesPod {
-		due -= awaitedKeys(v.txn, v.Meta(), pool)
+	if due+awaited >= short && !slices.ContainsFunc(holders, isReplaced) {
+		due += awaited
 	}
 	return due > 0 || slices.ContainsFunc(holders, func(h formerHolder) bool { return keptUntil(h.window, r) > 0 })
 }
