@@ -95,6 +95,9 @@ func cloudDispute(c *fsmpb.LogicalCloud) (details []string) {
 	} else {
 		details = append(details, "not as in the backup: "+strings.Join(withheld, ", "))
 	}
+	if fsm.WithholdsParts(c) && !fsm.IsUp(c) {
+		details = append(details, restoreadvice.TerminatedSince)
+	}
 	return append(details, "keeps namespace "+c.GetNamespace())
 }
 

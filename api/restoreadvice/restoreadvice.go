@@ -41,3 +41,8 @@ func DisputedCloud(project, cloud string) string {
 		cloud,
 	)
 }
+
+// TerminatedSince is a detail of the dispute about a cloud that an operator has terminated after
+// the restore.
+const TerminatedSince = "was terminated after the restore: accepting it by name instantiates it again, " +
+	"and clouds delete ends the dispute without that"

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/keysteward/keysteward/api/restoreadvice"
+
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/stretchr/testify/require"
 
@@ -241,7 +243,9 @@ func TestTerminationDecidesNothingAboutWithheldRights(t *testing.T) {
 	h.observeRemovals()
 	refused := h.do(access.RoleAdmin, http.MethodPost, cloudUnderTest+"/instantiate", "")
 	requireProblem(t, refused, http.StatusConflict, problem.Disputed, "")
-	require.Equal(t, "instantiate", read[wire.Restore](t, h.get("/v1/restore")).Disputes[0].Action)
+	dispute := read[wire.Restore](t, h.get("/v1/restore")).Disputes[0]
+	require.Equal(t, "instantiate", dispute.Action)
+	require.Contains(t, dispute.Details, restoreadvice.TerminatedSince)
 	h.act("instantiate?endDispute=true")
 	require.Nil(t, h.cloud().GetDisputed())
 }

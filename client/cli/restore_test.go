@@ -210,6 +210,32 @@ func TestRestoreConfirmWaitsUnlessKeysSignElsewhere(t *testing.T) {
 	}
 }
 
+func TestAcceptingAllLeavesATerminatedCloudDown(t *testing.T) {
+	t.Parallel()
+	cluster := clienttest.Start(t, 1)
+	var changes []string
+	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
+		switch {
+		case r.URL.Path == "/v1/restore":
+			writeAnswer(w, wire.Restore{Number: 1, Disputes: []wire.RestoreChange{{
+				Kind: wire.RestoredCloud, Name: "p/c", Action: "instantiate",
+				Details: []string{restoreadvice.TerminatedSince},
+			}}})
+			return true
+		case r.Method == http.MethodPost:
+			changes = append(changes, r.URL.Path)
+		}
+		writeAnswer(w, wire.LogicalCloudStatus{State: wire.CloudStateTerminated})
+		return true
+	}
+	got := at(cluster).run(t, "restore", "accept", "--all")
+	require.Contains(t, got.out+got.err, "left out cloud p/c, which was terminated after the restore")
+	require.Empty(t, changes)
+
+	at(cluster).run(t, "restore", "accept", "p/c")
+	require.Equal(t, []string{"/v2/projects/p/logical-clouds/c/instantiate"}, changes)
+}
+
 func TestAdviceToChooseFeeRecipientsCanBeFollowed(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/keysteward/keysteward/api/restoreadvice"
+
 	"github.com/spf13/cobra"
 
 	"github.com/keysteward/keysteward/api/wire"
@@ -71,9 +73,10 @@ func (f *acceptFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	if err != nil {
 		return err
 	}
-	chosen := slices.DeleteFunc(r.Disputes, func(d wire.RestoreChange) bool {
+	chosen := slices.DeleteFunc(slices.Clone(r.Disputes), func(d wire.RestoreChange) bool {
 		acceptable := d.Kind == wire.RestoredPool || d.Kind == wire.RestoredCloud
-		return !acceptable || (!f.all && !slices.Contains(names, d.Name))
+		isAmongAll := f.all && !slices.Contains(d.Details, restoreadvice.TerminatedSince)
+		return !acceptable || (!isAmongAll && !slices.Contains(names, d.Name))
 	})
 	for _, name := range names {
 		if !slices.ContainsFunc(chosen, func(d wire.RestoreChange) bool { return d.Name == name }) {
@@ -81,7 +84,15 @@ func (f *acceptFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 		}
 	}
 	accepted := []string{}
-	if len(chosen) == 0 {
+	isDisputed := len(chosen) > 0
+	for _, d := range r.Disputes {
+		if f.all && slices.Contains(d.Details, restoreadvice.TerminatedSince) {
+			isDisputed = true
+			f.Done(cmd, kit.Fields{"accepted": accepted}, "left out %s %s, which %s",
+				d.Kind, d.Name, restoreadvice.TerminatedSince)
+		}
+	}
+	if !isDisputed {
 		f.Done(cmd, kit.Fields{"accepted": accepted}, "no pool or cloud is disputed")
 	}
 	var failed error
