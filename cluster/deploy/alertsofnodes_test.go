@@ -120,12 +120,10 @@ func (c *scrapedCluster) file() local.ClusterFile {
 
 func (c *scrapedCluster) leader() local.ClusterNode {
 	c.t.Helper()
-	status, err := c.api.Cluster(c.t.Context())
-	require.NoError(c.t, err)
-	nodes := c.file().Nodes
-	i := slices.IndexFunc(nodes, func(n local.ClusterNode) bool { return n.ID == status.Leader })
+	file := c.file()
+	i := file.FindLeader(c.t.Context())
 	require.NotEqual(c.t, -1, i)
-	return nodes[i]
+	return file.Nodes[i]
 }
 
 // voteTwice asks every node, because a node that is killed forgets what it has refused. The pod

@@ -138,17 +138,8 @@ func (c *localCluster) leader(ctx context.Context) (leaderProcess, error) {
 	if err != nil {
 		return leaderProcess{}, err
 	}
-	for _, n := range f.Nodes {
-		var status wire.Cluster
-		code, err := c.call(ctx, http.MethodGet, n.API+"/v1/cluster", nil, &status)
-		if err != nil || code != http.StatusOK {
-			continue
-		}
-		for _, l := range f.Nodes {
-			if l.ID == status.Leader {
-				return leaderProcess{API: l.API, PID: l.PID}, nil
-			}
-		}
+	if i := f.FindLeader(ctx); i >= 0 {
+		return leaderProcess{API: f.Nodes[i].API, PID: f.Nodes[i].PID}, nil
 	}
 	return leaderProcess{}, errors.New("no leader")
 }

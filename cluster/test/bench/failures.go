@@ -7,20 +7,13 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
-	"github.com/keysteward/keysteward/node"
 )
 
 const (
 	// failureKeys is small, because these sections measure timeouts and not processor speed.
 	failureKeys = 3000
-	// outageLoad and stallLoad are durations of the load. outageLoad is long enough to replace a
-	// leader, and stallLoad covers a stall and the recovery from it.
+	// outageLoad is the duration of the load. It is long enough to replace a leader.
 	outageLoad = 2 * time.Second
-	stallLoad  = 600 * time.Millisecond
-	// leaderStallLoad keeps the stalls apart. A leader that stalls twice within four heartbeat
-	// timeouts gives up its leadership on purpose.
-	leaderStallLoad = 4 * node.DefaultHeartbeatTimeout
-	stallTime       = 300 * time.Millisecond
 )
 
 func measureHangingDisk(ctx context.Context, b *bench) error {
@@ -40,22 +33,6 @@ func measureLostNode(ctx context.Context, b *bench) error {
 	})
 }
 
-func measureStalls(ctx context.Context, b *bench) error {
-	return b.withLinked(ctx, func(c *linkedCluster) ([]figure, error) {
-		return c.measure(ctx, b.failovers,
-			failure{"stall of the leader", func(leader int) faults.Fault { return c.stall(leader) }, leaderStallLoad},
-			failure{
-				"stall of a follower",
-				func(leader int) faults.Fault { return c.stall(followerOf(leader)) },
-				stallLoad,
-			},
-			failure{"stall of all nodes", func(int) faults.Fault { return c.stall(0, 1, 2) }, stallLoad},
-		)
-	})
-}
-
-func followerOf(leader int) int { return (leader + 1) % linkedNodes }
-
 // measure repeats each failure. After an error it returns the figures of the earlier failures.
 func (c *linkedCluster) measure(ctx context.Context, runs int, failures ...failure) (figures []figure, err error) {
 	for _, f := range failures {
@@ -73,23 +50,6 @@ func (c *linkedCluster) measure(ctx context.Context, runs int, failures ...failu
 // Kubernetes.
 func (c *linkedCluster) isolate(i int) faults.Fault {
 	return combineFaults("lose the machine of "+faults.NodeName(i), c.Isolate(i), c.BlockPods(i), c.Pause(i))
-}
-
-// stall pauses these nodes for stallTime.
-func (c *linkedCluster) stall(nodes ...int) faults.Fault {
-	var pauses []faults.Fault
-	for _, i := range nodes {
-		pauses = append(pauses, c.Pause(i))
-	}
-	return faults.New("stall", func(ctx context.Context) (func(context.Context) error, error) {
-		resume, err := combineFaults("pause", pauses...).Inject(ctx)
-		if err != nil {
-			return nil, err
-		}
-		resumed := make(chan error, 1)
-		time.AfterFunc(stallTime, func() { resumed <- resume(context.WithoutCancel(ctx)) })
-		return func(context.Context) error { return <-resumed }, nil
-	})
 }
 
 // combineFaults returns one fault that consists of several.

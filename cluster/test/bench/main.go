@@ -49,12 +49,9 @@ type options struct {
 	turns      int
 	clouds     int
 	apiServers int
-	pods       int
-	holders    int
 
 	signingKeys int
 	loadedKeys  int
-	pageKeys    int
 	sharedKeys  int
 	sharedPods  int
 	postgresql  string
@@ -65,7 +62,7 @@ func main() {
 	var o options
 	flag.StringVar(&o.bin, "bin", "bin", "folder with keysteward and keysteward-local")
 	flag.StringVar(&o.baseline, "baseline", "",
-		"bin folder of another version, to compare with in the sections overload and snapshots")
+		"bin folder of another version, to compare with in the section overload")
 	flag.DurationVar(&o.duration, "duration", 5*time.Second, "duration of each load")
 	flag.IntVar(&o.failovers, "failovers", 20,
 		"repetitions of each failure, such as a killed leader or a disk that hangs")
@@ -90,12 +87,9 @@ func main() {
 	flag.IntVar(&o.turns, "turns", 20, "single certificates, alternating with a bare client-go program")
 	flag.IntVar(&o.clouds, "clouds", 200, "clouds to instantiate concurrently")
 	flag.IntVar(&o.apiServers, "api-servers", 10, "Kubernetes API servers of many-clouds; each takes 500 MB")
-	flag.IntVar(&o.pods, "pods", 5000, "watched pods")
-	flag.IntVar(&o.holders, "holders", 300, "pods that hold a key and are deleted to measure the proof of termination")
 	flag.IntVar(&o.signingKeys, "signing-keys", 20_000,
 		"keys that use the remote signer; with more, only rates are measured")
 	flag.IntVar(&o.loadedKeys, "loaded-keys", manyKeystores, "keystores that Lodestar loads in the section loading")
-	flag.IntVar(&o.pageKeys, "page-keys", 100_000, "keys on the web page, 50 per pod")
 	flag.IntVar(&o.sharedKeys, "shared-keys", 100_000, "keys of the shared pool")
 	flag.IntVar(&o.sharedPods, "shared-pods", 100, "pods of the shared pool, each with a signer-proxy process")
 	flag.StringVar(&o.postgresql, "postgresql", "scripts/test/postgresql",

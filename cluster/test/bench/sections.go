@@ -44,16 +44,10 @@ var sections = []section{
 		return fmt.Sprintf("%d keys: memory, snapshot under load, restart", o.keys)
 	}, measureLargeState},
 	{
-		"many-keys",
-		fixedText("every command that takes many keys, with 10,000 and 100,000, while pods wait"),
-		measureManyKeys,
-	},
-	{
 		"restarts",
 		fixedText("restarts with 10,000 and 100,000 keys: after their import, and just before a snapshot"),
 		measureRestarts,
 	},
-	{"snapshots", fixedText("blocks while the nodes take snapshots"), measureBlocksDuringSnapshots},
 	{"signing", func(o options) string {
 		return fmt.Sprintf("the remote signer with %d keys, beside one that uses PostgreSQL", o.signingKeys)
 	}, measureSigning},
@@ -69,7 +63,6 @@ var sections = []section{
 		return fmt.Sprintf("a shared pool with %d keys on %d pods: at rest, a pod joins, the leader is killed",
 			o.sharedKeys, o.sharedPods)
 	}, measureSharedPool},
-	{"page", func(o options) string { return fmt.Sprintf("the web page with %d keys", o.pageKeys) }, measurePage},
 	{"deposits", func(o options) string {
 		return fmt.Sprintf("depositing %d keys, with and without a cluster", o.poolKeys)
 	}, measureDeposits},
@@ -108,22 +101,11 @@ var sections = []section{
 		return fmt.Sprintf("%d clouds in each of %d API servers: withdrawal, drift, termination, cost at rest",
 			cloudsPerServer, o.apiServers)
 	}, measureManyClouds},
-	{"pods", func(o options) string {
-		return fmt.Sprintf("proofs of termination for %d of %d pods", o.holders, o.pods)
-	}, measurePods},
-	{"rolling", fixedText("a rolling restart under load"), func(ctx context.Context, b *bench) error {
-		return b.withPool(ctx, func(c *localCluster) ([]figure, error) { return c.measureRolling(ctx) })
-	}},
 	{"failover", fixedText("kill -9 of the leader"), func(ctx context.Context, b *bench) error {
 		return b.withPool(ctx, func(c *localCluster) ([]figure, error) { return c.measureFailover(ctx, b.failovers) })
 	}},
 	{"hanging-disk", fixedText("the leader's disk hangs"), measureHangingDisk},
 	{"lost-machine", fixedText("the leader's machine is lost"), measureLostNode},
-	{
-		"stalls",
-		fixedText(fmt.Sprintf("stalls of %s of the leader, a follower and all nodes", stallTime)),
-		measureStalls,
-	},
 }
 
 func logProgress(text string) { fmt.Fprintln(os.Stderr, "bench:", text) }

@@ -85,7 +85,7 @@ func (v *validatorPods) createPods(
 	if err != nil {
 		return nil, err
 	}
-	uids, err := (&podBench{kubernetes: kube}).createPods(ctx, pods)
+	uids, err := createBarePods(ctx, kube, pods)
 	if err != nil {
 		return nil, err
 	}

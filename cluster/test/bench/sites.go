@@ -31,7 +31,7 @@ func measureSites(ctx context.Context, b *bench) (err error) {
 	}
 	// The loss of a follower needs fewer runs, because it involves no election and so no random
 	// timeout.
-	loseFollower := func(leader int) faults.Fault { return c.isolate(followerOf(leader)) }
+	loseFollower := func(leader int) faults.Fault { return c.isolate((leader + 1) % linkedNodes) }
 	return b.add(c.measure(ctx, (b.failovers+3)/4, failure{"a follower's site is lost", loseFollower, outageLoad}))
 }
 

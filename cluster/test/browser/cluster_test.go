@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,7 +16,6 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
-	"github.com/keysteward/keysteward/cluster/local"
 	"github.com/keysteward/keysteward/cluster/test/internal/launcher"
 	"github.com/keysteward/keysteward/node/test/programs"
 )
@@ -39,14 +37,11 @@ func startCluster(t *testing.T, flags ...string) *cluster {
 	return c
 }
 
-// leader waits for a leader other than the given one, and returns its number from 0.
+// leader waits until a node other than the given one leads.
 func (c *cluster) leader(t *testing.T, otherThan int) (i int) {
 	t.Helper()
-	require.Eventually(t, func() bool {
-		status, _ := c.client.Cluster(t.Context())
-		i = slices.IndexFunc(c.Nodes, func(n local.ClusterNode) bool { return n.ID == status.Leader })
-		return i >= 0 && i != otherThan
-	}, Patience, 20*time.Millisecond, "no leader")
+	require.Eventually(t, func() bool { i = c.FindLeader(t.Context()); return i >= 0 && i != otherThan },
+		Patience, 20*time.Millisecond, "no leader")
 	return i
 }
 

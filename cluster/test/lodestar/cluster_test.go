@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"fmt"
 	"os/exec"
-	"slices"
 	"sync"
 	"syscall"
 	"testing"
@@ -56,19 +55,12 @@ func startCluster(t *testing.T, secondsPerSlot, slotsPerEpoch int64, nodeFlags .
 	return c
 }
 
-// leader waits for a leader.
-func (c *cluster) leader(t *testing.T) (leader local.ClusterNode) {
+func (c *cluster) leader(t *testing.T) local.ClusterNode {
 	t.Helper()
-	require.Eventually(t, func() bool {
-		status, err := c.client.Cluster(t.Context())
-		i := slices.IndexFunc(c.Nodes, func(n local.ClusterNode) bool { return n.ID == status.Leader })
-		if err != nil || i < 0 {
-			return false
-		}
-		leader = c.Nodes[i]
-		return true
-	}, patience, 20*time.Millisecond, "no leader")
-	return leader
+	var i int
+	require.Eventually(t, func() bool { i = c.FindLeader(t.Context()); return i >= 0 },
+		patience, 20*time.Millisecond, "no leader")
+	return c.Nodes[i]
 }
 
 // leads reports whether another node than the given one leads.

@@ -15,6 +15,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -52,10 +53,13 @@ func newPortTest(t *testing.T) *portTest {
 	return d
 }
 
-// currentLeader returns the index of the node that reports itself as leader, and its term; -1 if
-// there is none.
-func (l *launcher) currentLeader() (index int, term int64) {
+// currentLeader returns the index of a node that reports itself as leader, and its term; -1 if
+// there is none. It does not ask the nodes in but.
+func (l *launcher) currentLeader(but ...int) (index int, term int64) {
 	for i := range l.Count() {
+		if slices.Contains(but, i) {
+			continue
+		}
 		var c wire.Cluster
 		answer, _ := l.read(i, "/v1/cluster")
 		if json.Unmarshal(answer, &c) == nil && strings.HasPrefix(c.Leader, nodeName(i)+"-") {
@@ -63,6 +67,14 @@ func (l *launcher) currentLeader() (index int, term int64) {
 		}
 	}
 	return -1, 0
+}
+
+// awaitLeader waits until [launcher.currentLeader] finds one.
+func (l *launcher) awaitLeader(t *testing.T, but ...int) (index int) {
+	t.Helper()
+	require.Eventually(t, func() bool { index, _ = l.currentLeader(but...); return index >= 0 },
+		patience, pollTime, "no leader")
+	return index
 }
 
 // read sends a GET request to a node as a viewer. The answer can be an error.

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"io/fs"
 	"math/big"
-	"net/http"
 	"os"
 	"path/filepath"
 	"testing"
@@ -89,18 +88,9 @@ func (l *launcherProcess) leader() (leader local.ClusterNode) {
 	l.t.Helper()
 	require.Eventually(l.t, func() bool {
 		file := l.file()
-		for _, n := range file.Nodes {
-			status, answer := ask(l.t, http.MethodGet, n.API+"/v1/cluster", file.AdminTokenFile, asJSON, nil)
-			var c wire.Cluster
-			if status != http.StatusOK || json.Unmarshal(answer, &c) != nil {
-				continue
-			}
-			if n.ID == c.Leader {
-				leader = n
-				return true
-			}
-		}
-		return false
+		i := file.FindLeader(l.t.Context())
+		leader = file.Nodes[max(0, i)]
+		return i >= 0
 	}, patience, 20*time.Millisecond, "no node leads")
 	return leader
 }

@@ -46,7 +46,7 @@ func TestCloudErrors(t *testing.T) {
 // ask sends a request to the leader, as an operator.
 func (d *cloudTest) ask(method, path, media, body string) (status int, answer string) {
 	d.t.Helper()
-	request, err := http.NewRequestWithContext(d.t.Context(), method, d.API(d.awaitLeader())+path,
+	request, err := http.NewRequestWithContext(d.t.Context(), method, d.API(d.awaitLeader(d.t))+path,
 		strings.NewReader(body))
 	require.NoError(d.t, err)
 	request.Header.Set("Authorization", "Bearer "+readText(d.t, d.OperatorToken()))

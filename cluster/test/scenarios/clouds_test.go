@@ -55,18 +55,10 @@ const webPath = "/v2/projects/shop/logical-clouds/web"
 // get sends a GET request to the leader.
 func (d *cloudTest) get(path string) (status int, header http.Header, answer string) {
 	d.t.Helper()
-	request, err := http.NewRequestWithContext(d.t.Context(), http.MethodGet, d.API(d.awaitLeader())+path, nil)
+	request, err := http.NewRequestWithContext(d.t.Context(), http.MethodGet, d.API(d.awaitLeader(d.t))+path, nil)
 	require.NoError(d.t, err)
 	request.Header.Set("Authorization", "Bearer "+readText(d.t, d.OperatorToken()))
 	return roundTrip(d.t, request)
-}
-
-// awaitLeader waits for a leader and returns its index.
-func (d *cloudTest) awaitLeader() (leader int) {
-	d.t.Helper()
-	require.Eventually(d.t, func() bool { leader, _ = d.currentLeader(); return leader >= 0 },
-		patience, pollTime, "no leader")
-	return leader
 }
 
 // roundTrip sends a request without following redirects.

@@ -3,14 +3,11 @@
 package scenarios
 
 import (
-	"encoding/json"
-	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/failpoint"
 	"github.com/keysteward/keysteward/node/test/programs"
 )
@@ -60,26 +57,7 @@ func (l *launcher) killAtFailpoint(t *testing.T, points failpoint.Folder, point 
 func (l *launcher) pauseAtFailpoint(t *testing.T, points failpoint.Folder, point failpoint.Name, node int) {
 	t.Helper()
 	require.NoError(t, l.Signal(node, syscall.SIGSTOP))
-	l.awaitOtherLeader(t, node)
+	l.awaitLeader(t, node)
 	require.NoError(t, points.Release(point))
 	require.NoError(t, l.Signal(node, syscall.SIGCONT))
-}
-
-// awaitOtherLeader waits until another node than this one leads, and returns its index.
-func (l *launcher) awaitOtherLeader(t *testing.T, than int) (leader int) {
-	t.Helper()
-	require.Eventually(t, func() bool {
-		for leader = range l.Count() {
-			var c wire.Cluster
-			if leader == than {
-				continue
-			}
-			answer, _ := l.read(leader, "/v1/cluster")
-			if json.Unmarshal(answer, &c) == nil && strings.HasPrefix(c.Leader, nodeName(leader)+"-") {
-				return true
-			}
-		}
-		return false
-	}, patience, pollTime, "no new leader")
-	return leader
 }

@@ -65,7 +65,7 @@ func manyName(i int) string { return fmt.Sprintf("many-%04d", i) }
 // logMemory logs the memory of the leader, which can change on a busy machine.
 func (d *cloudTest) logMemory(t *testing.T) {
 	t.Helper()
-	leader := d.awaitLeader()
+	leader := d.awaitLeader(d.t)
 	t.Logf("leader %s: %d MiB", nodeName(leader), residentMemory(t, d.PID(leader))>>10)
 }
 

@@ -75,7 +75,7 @@ func TestSessionOnFollowerOutlastsLeaders(t *testing.T) {
 	for node := range 3 {
 		pod.signs(node, pod.keys[0], pod.file.Beacon.Attestation(pod.epoch(0), 0))
 	}
-	leader := l.awaitOtherLeader(t, -1)
+	leader := l.awaitLeader(t)
 	follower := (leader + 1) % 3
 	third := (leader + 2) % 3
 	b := &browserSession{l, t, http.Header{"Authorization": {"Bearer " + pod.token}}}

@@ -144,25 +144,6 @@ func (d *sealTest) awaitLog(i int, text string) {
 	}, patience, 20*time.Millisecond)
 }
 
-// leader waits for a leader and returns its index, from 0, and its term.
-func (d *sealTest) leader() (index int, term int64) {
-	d.t.Helper()
-	require.Eventually(d.t, func() bool {
-		for i, url := range d.APIs() {
-			status, answer := ask(d.t, http.MethodGet, url+"/v1/cluster", d.ViewerToken(), asJSON, nil)
-			var c wire.Cluster
-			answered := status == http.StatusOK && json.Unmarshal(answer, &c) == nil
-			if answered && strings.HasPrefix(c.Leader, nodeName(i)+"-") {
-				index = i
-				term = c.Term
-				return true
-			}
-		}
-		return false
-	}, patience, 20*time.Millisecond, "no leader")
-	return index, term
-}
-
 // requireServes requires that a new pod gets keys.
 func (d *sealTest) requireServes() {
 	d.t.Helper()
@@ -188,8 +169,13 @@ func TestUnavailableKeyEncryptionKeys(t *testing.T) {
 	d.restart(1)
 	d.requireSealedFor(0, "cannot decrypt the keyring")
 	d.requireSealedFor(1, d.tpm.socket())
-	require.Eventually(t, func() bool { leader, _ := d.leader(); return leader == 2 }, patience, 20*time.Millisecond,
-		"a sealed node still leads")
+	require.Eventually(
+		t,
+		func() bool { leader, _ := d.currentLeader(); return leader == 2 },
+		patience,
+		20*time.Millisecond,
+		"a sealed node still leads",
+	)
 	d.requireServes()
 
 	d.requireServesWithoutKMS(2)
@@ -267,12 +253,13 @@ func (d *sealTest) requireUnsealsOnceKMSRuns(i int) {
 	d.kms.kill()
 	d.restart(i)
 	d.requireSealedFor(i, d.kms.socket())
-	leader, term := d.leader()
+	d.awaitLeader(t)
+	leader, term := d.currentLeader()
 	require.NotEqual(d.t, i, leader)
 	d.requireServes()
 	d.kms.start()
 	d.awaitReady(i)
-	leaderAfter, termAfter := d.leader()
+	leaderAfter, termAfter := d.currentLeader()
 	require.Equal(d.t, leader, leaderAfter)
 	require.Equal(d.t, term, termAfter)
 }
