@@ -41,8 +41,10 @@ type depositOptions struct {
 	genesisTime    int64
 	genesisRoot    string
 	secondsPerSlot int64
-	slotsPerEpoch  int64
-	preset         string
+	// hasLearnedSlots is set if secondsPerSlot comes from a beacon node.
+	hasLearnedSlots bool
+	slotsPerEpoch   int64
+	preset          string
 	// learned has the parameters of a custom network, as the beacon node returned them. The keys
 	// are flag names.
 	learned                map[string]string
@@ -83,7 +85,7 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 		"genesis time of a custom network's beacon chain in Unix seconds, for slashing protection")
 	f.StringVar(&o.genesisRoot, "genesis-validators-root", "",
 		"genesis validators root of a custom network, 0x…, for slashing protection (EIP-3076)")
-	f.Int64Var(&o.secondsPerSlot, "seconds-per-slot", 12, "seconds per slot on a custom network")
+	f.Int64Var(&o.secondsPerSlot, flagSecondsPerSlot, 12, "seconds per slot on a custom network")
 	f.Int64Var(&o.slotsPerEpoch, "slots-per-epoch", 32, "slots per epoch on a custom network")
 	f.StringVar(&o.preset, "preset", "",
 		"preset of a custom network: mainnet or minimal (default: minimal if an epoch has 8 slots)")
@@ -168,7 +170,7 @@ func (o *depositOptions) configWith(hasBeacon bool, open keystoreOpener) (deposi
 		SpareKeys:    o.spareKeys,
 		StartIndexes: o.seedStartIndexes(),
 	}
-	hasCustomSlots := o.genesisTime != 0 && o.flags.Changed("seconds-per-slot")
+	hasCustomSlots := o.genesisTime != 0 && (o.flags.Changed(flagSecondsPerSlot) || o.hasLearnedSlots)
 	if hasCustomSlots {
 		cfg.Poll = deposits.PollFor(time.Duration(o.secondsPerSlot) * time.Second)
 	}
@@ -261,7 +263,7 @@ func (o *depositOptions) disabled() bool { return o.onOff == "off" }
 // quarantine of released keys (--rest-after-proof).
 func (o *depositOptions) rejectUnusedFlags(hasBeacon bool) (err error) {
 	used := []string{
-		"network", "genesis-time", "genesis-validators-root", "fork-version", "seconds-per-slot",
+		"network", "genesis-time", "genesis-validators-root", "fork-version", flagSecondsPerSlot,
 		"slots-per-epoch", "preset", flagDeposits,
 	}
 	if hasBeacon {

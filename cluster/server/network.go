@@ -156,7 +156,10 @@ func (o *depositOptions) beaconChain() (*validators.Chain, error) {
 	return c, nil
 }
 
-const networkTimeout = 5 * time.Second
+const (
+	networkTimeout     = 5 * time.Second
+	flagSecondsPerSlot = "seconds-per-slot"
+)
 
 // learnNetwork asks the beacon node for the parameters of a custom network, unless the data folder
 // already has matching parameters. It fills in the flags that were not given, and fails if a given
@@ -185,7 +188,7 @@ func (o *options) learnNetwork(ctx context.Context) error {
 	d.learned = map[string]string{
 		"chain-id": p.ChainID, "deposit-contract": p.DepositContract, "fork-version": p.GenesisForkVersion,
 		"genesis-time": p.GenesisTime, "genesis-validators-root": p.GenesisValidatorsRoot,
-		"seconds-per-slot": p.SecondsPerSlot, "slots-per-epoch": p.SlotsPerEpoch,
+		flagSecondsPerSlot: p.SecondsPerSlot, "slots-per-epoch": p.SlotsPerEpoch,
 		"preset": map[string]string{"64": "mainnet", "4": presetMinimal}[p.MaxCommitteesPerSlot],
 	}
 	maps.DeleteFunc(d.learned, func(_, value string) bool { return value == "" })
@@ -252,6 +255,7 @@ func (o *depositOptions) compareNetwork(answers map[string]string) (err error) {
 }
 
 func (o *depositOptions) setNetwork(answers map[string]string) error {
+	o.hasLearnedSlots = answers[flagSecondsPerSlot] != ""
 	for name, value := range answers {
 		if f := o.flags.Lookup(name); f != nil && !f.Changed {
 			if err := f.Value.Set(value); err != nil {

@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/keysteward/keysteward/node/sleep"
+	"github.com/keysteward/keysteward/node/test/timetest"
+
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm"
@@ -80,6 +83,39 @@ func TestUnusableBeaconNodesAreReported(t *testing.T) {
 	watching.Wait()
 	problems, _ = d.Problems()
 	require.Empty(t, problems, "only a leader reports them")
+}
+
+func TestBeaconNodeThatChangesItsNetworkIsNamed(t *testing.T) {
+	t.Parallel()
+	// A node whose head fits is found by the check that each epoch has.
+	for slotsAhead, within := range map[uint64]time.Duration{1000: probeInterval, 0: 32 * probeInterval} {
+		timetest.Run(t, func(t *testing.T) {
+			first, second := beacontest.New(t, ownNetwork), beacontest.New(t, ownNetwork)
+			for _, n := range []*beacontest.Node{first, second} {
+				n.GenesisTime = time.Now().Unix() - 12*int64(n.HeadSlot)
+				n.Spec["SECONDS_PER_SLOT"] = "12"
+			}
+			d, err := New(beaconapi.Config{
+				URL: "http://first", Fallbacks: []string{"http://second"}, Network: ownNetwork,
+				HTTP: &http.Client{Transport: nodesByHost{"first": first, "second": second}},
+			})
+			require.NoError(t, err)
+			ctx, cancel := context.WithCancel(t.Context())
+			var watching sync.WaitGroup
+			defer watching.Wait()
+			defer cancel()
+			watching.Go(func() { d.Watch(ctx) })
+			require.NoError(t, sleep.For(ctx, time.Second))
+			second.Set(func(n *beacontest.Node) {
+				n.HeadSlot += slotsAhead
+				n.Network.ChainID++
+			})
+			require.NoError(t, sleep.For(ctx, within))
+			problems, _ := d.Problems()
+			require.NotEmpty(t, problems)
+			require.Contains(t, problems[len(problems)-1].Detail, "another network")
+		})
+	}
 }
 
 func TestBeaconNodesAreRatedByTheirHeads(t *testing.T) {

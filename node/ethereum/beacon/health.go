@@ -11,8 +11,13 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// probeInterval is the time between two checks of a beacon node. It is one slot on public networks.
-const probeInterval = 12 * time.Second
+const (
+	// probeInterval is the time between two checks of a beacon node. It is one slot on public
+	// networks.
+	probeInterval = 12 * time.Second
+	// checksPerNetworkCheck is how often a node that stays synced is asked for its network again.
+	checksPerNetworkCheck = 32
+)
 
 // Problem says why a beacon node cannot be used.
 type Problem struct {
@@ -47,24 +52,35 @@ func (h *health) set(errs *map[*beaconapi.Client]error, c *beaconapi.Client, err
 	(*errs)[c] = err
 }
 
-// Watch probes all beacon nodes until ctx ends. The periodic scans of the validators cannot replace
-// these probes, because scans are rare and use only one beacon node.
+// Watch checks all beacon nodes until ctx ends. The periodic scans of the validators cannot replace
+// these checks, because scans are rare and use only one beacon node.
+//
+// It compares the heads of all nodes. A node that does not give its head is probed for the reason,
+// in a goroutine of its own, because it may hang.
 func (c *Controller) Watch(ctx context.Context) {
 	var probes sync.WaitGroup
+	due := make(map[*beaconapi.Client]chan struct{})
 	for _, node := range c.nodes.Clients {
+		requests := make(chan struct{}, 1)
+		due[node] = requests
 		probes.Go(func() {
-			for ctx.Err() == nil {
+			for range requests {
 				c.health.set(&c.health.probed, node, probe(ctx, node))
-				select {
-				case <-ctx.Done():
-				case <-time.After(probeInterval):
-				}
 			}
-			c.health.set(&c.health.probed, node, nil)
-			c.health.set(&c.health.refused, node, nil)
+			for _, errs := range []*map[*beaconapi.Client]error{&c.health.probed, &c.health.refused, &c.health.behind} {
+				c.health.set(errs, node, nil)
+			}
 		})
 	}
-	probes.Go(func() { c.watchHeads(ctx) })
+	c.watchHeads(ctx, func(node *beaconapi.Client) {
+		select {
+		case due[node] <- struct{}{}:
+		default:
+		}
+	})
+	for _, requests := range due {
+		close(requests)
+	}
 	probes.Wait()
 }
 
@@ -82,24 +98,37 @@ func probe(ctx context.Context, node *beaconapi.Client) error {
 	return err
 }
 
-func (c *Controller) watchHeads(ctx context.Context) {
+func (c *Controller) watchHeads(ctx context.Context, startProbe func(*beaconapi.Client)) {
 	var clock beaconapi.Clock
-	for {
+	for round := 1; ; round++ {
 		heads := c.nodes.ReadHeads(ctx)
+		// Heads that do not fit can mean that a node has changed its network.
+		probesAll := round%checksPerNetworkCheck == 0
 		for _, node := range c.nodes.Clients {
 			if _, answered := heads.Slots[node]; answered && clock.Slot == 0 {
 				// Until the chain's clock can be read, the nodes are compared only with each other.
 				clock, _ = node.Clock(ctx)
 			}
-			c.health.set(&c.health.behind, node, checkHead(heads, node, clock))
+			behind := checkHead(heads, node, clock)
+			c.health.set(&c.health.behind, node, behind)
+			isAhead := clock.Slot > 0 && heads.Best > clock.SlotAt(heads.At)+beaconapi.MaxLag
+			probesAll = probesAll || behind != nil || isAhead
+		}
+		for _, node := range c.nodes.Clients {
+			if _, answered := heads.Slots[node]; probesAll || !answered || c.health.hasFailedProbe(node) {
+				startProbe(node)
+			}
 		}
 		if sleep.For(ctx, probeInterval) != nil {
-			break
+			return
 		}
 	}
-	for _, node := range c.nodes.Clients {
-		c.health.set(&c.health.behind, node, nil)
-	}
+}
+
+func (h *health) hasFailedProbe(c *beaconapi.Client) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.probed[c] != nil
 }
 
 // checkHead compares a node's head with the heads of the other nodes, or with the clock if no other

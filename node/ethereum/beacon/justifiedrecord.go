@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/keysteward/keysteward/fsm"
+
 	"golang.org/x/sync/errgroup"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -50,8 +52,9 @@ func (r *JustifiedRecorder) Run(ctx context.Context, s keystate.Session) error {
 // come or is too late, even if this node's clock is a third of a slot ahead.
 func (r *JustifiedRecorder) watchNode(ctx context.Context, s keystate.Session, c *beaconapi.Client) error {
 	votes := confirm.NewVoteReader(c, r.clock)
+	var last justifiedAt
 	for {
-		if err := r.recordVoteSources(ctx, s, c, votes); err != nil {
+		if err := r.recordVoteSources(ctx, s, c, votes, &last); err != nil {
 			return err
 		}
 		slot := r.clock.SlotAt(time.Now())
@@ -69,17 +72,41 @@ func (r *JustifiedRecorder) untilLastThird(slot uint64) time.Duration {
 	return time.Until(r.clock.TimeOf(slot).Add(2 * r.clock.Slot / 3))
 }
 
+// justifiedAt is the epoch that a beacon node had justified with some head.
+type justifiedAt struct {
+	head  beaconapi.Header
+	epoch uint64
+}
+
+// stillHolds reports whether the node need not be asked again. A chain's checkpoints change only at
+// the end of an epoch, so they hold for the next block of the same chain and epoch. If the record
+// does not cover the last answer, a fresh one is needed.
+func (r *JustifiedRecorder) stillHolds(view *fsm.View, last justifiedAt, head beaconapi.Header) bool {
+	present := r.clock.EpochAt(time.Now())
+	isSameChain := last.head.Root != beaconapi.Bytes32{} &&
+		(head.Root == last.head.Root || head.Parent == last.head.Root)
+	isSameEpoch := last.head.Slot/r.clock.PerEpoch == present && head.Slot/r.clock.PerEpoch == present
+	return isSameChain && isSameEpoch &&
+		!view.RaisesJustified(&fsmpb.ObserveJustified{Epoch: last.epoch, PresentEpoch: present})
+}
+
 // recordVoteSources records the sources of the votes that a pod can get from this node now. It
 // ignores the beacon node's errors, because [Controller] reports failing nodes.
 func (r *JustifiedRecorder) recordVoteSources(
-	ctx context.Context, s keystate.Session, c *beaconapi.Client, votes *confirm.VoteReader,
+	ctx context.Context, s keystate.Session, c *beaconapi.Client, votes *confirm.VoteReader, last *justifiedAt,
 ) error {
 	// A node that syncs or is optimistic counts too: the pods' nodes may have accepted its chain.
 	answered := func(err error) bool { return err == nil || errors.Is(err, beaconapi.ErrOptimistic) }
 	// The head is read first, so that the checkpoints are at least as new as the head.
 	head, _, headErr := c.Header(ctx, beaconapi.StateHead)
+	if answered(headErr) && r.stillHolds(s.View(), *last, head) {
+		last.head = head
+		return nil
+	}
+	*last = justifiedAt{}
 	// Skipping a failed request is only a shortcut: its epoch is 0, which raises nothing.
 	if justified, _, err := c.Checkpoints(ctx); answered(err) {
+		*last = justifiedAt{head, uint64(justified)}
 		if err := r.record(ctx, s, c, uint64(justified)); err != nil {
 			return err
 		}

@@ -124,3 +124,28 @@ func TestHighestJustifiedEpochIsRecorded(t *testing.T) {
 		})
 	}
 }
+
+func TestCheckpointsAreReadAgainOnlyForAnotherChain(t *testing.T) {
+	t.Parallel()
+	timetest.Run(t, func(t *testing.T) {
+		r := newRecording(t)
+		votesWithHeadAt(firstRecorded)(r.first)
+		r.first.Before = func() {
+			slot := uint64(time.Since(r.genesis) / recordedSlot)
+			if slot <= r.first.HeadSlot {
+				return
+			}
+			b := beacontest.Block{Slot: slot, Root: beacontest.Root{byte(slot - firstRecorded + 1)}}
+			b.Parent = beacontest.Root{b.Root[0] - 1}
+			if slot == firstRecorded+3 {
+				b.Parent = beacontest.Root{0xff}
+				r.first.FinalizedEpoch = 60
+			}
+			r.first.Extend(b)
+		}
+		state := upToDate()
+		r.lead(t, state, 6)
+		require.EqualValues(t, 61, state.View().HighestJustified())
+		require.Len(t, r.first.Take("/finality_checkpoints"), 2)
+	})
+}

@@ -80,8 +80,12 @@ func (n *Node) findBlock(id string) (Block, bool) {
 }
 
 func (n *Node) header(q Request, b Block) Answer {
-	return n.fromChain(q, "", fmt.Sprintf(`{"root":"%#x","canonical":true,"header":{"message":{"slot":"%d"}}}`,
-		b.Root, b.Slot))
+	return n.fromChain(q, "", fmt.Sprintf(
+		`{"root":"%#x","canonical":true,"header":{"message":{"slot":"%d","parent_root":"%#x"}}}`,
+		b.Root,
+		b.Slot,
+		b.Parent,
+	))
 }
 
 func (n *Node) block(q Request, b Block) Answer {

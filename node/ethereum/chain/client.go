@@ -88,6 +88,7 @@ func (c *Client) callFailed(call rpc.BatchElem) *waiting.Reason {
 type Block struct {
 	Number  hexutil.Uint64 `json:"number"`
 	Hash    common.Hash    `json:"hash"`
+	Parent  common.Hash    `json:"parentHash"`
 	Time    hexutil.Uint64 `json:"timestamp"`
 	BaseFee *hexutil.Big   `json:"baseFeePerGas"`
 }

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ethereum/go-ethereum/rpc"
+
 	"github.com/cenkalti/backoff/v7"
 	"github.com/ethereum/go-ethereum/common"
 
@@ -98,6 +100,20 @@ func (s *Clients) Choose(ctx context.Context, contract [20]byte) (*Client, error
 		}
 	}
 	return nil, s.noneUsable()
+}
+
+// Ask makes a few cheap calls to the client that [Clients.Choose] has selected, without checking it
+// again. If there are others, a client that hangs gets only as much time as for a check.
+func (s *Clients) Ask(ctx context.Context, calls ...rpc.BatchElem) error {
+	if s.current == nil {
+		return waiting.For(waiting.ChainUnreachable, "no execution client is selected")
+	}
+	if len(s.list) > 1 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, probeTimeout)
+		defer cancel()
+	}
+	return s.current.client.All(ctx, calls...)
 }
 
 func (e *endpoint) usable() bool { return e.responded && e.problem == "" }

@@ -30,6 +30,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/keysteward/keysteward/node/ethereum/chain"
@@ -44,6 +45,8 @@ type Index struct {
 	cfg  Config
 	log  *slog.Logger
 	wake chan chan<- struct{} // wake ends an idle pause of Run: see catchUp.
+	// followed is the result of Head.
+	followed atomic.Pointer[chain.Block]
 
 	// beaconMu is held during requests to the beacon node. Lock it before mu.
 	beaconMu sync.Mutex

@@ -95,6 +95,7 @@ func (x *Index) includes(ctx context.Context, c *chain.Client, b *chain.Block) (
 type eventQuery struct {
 	version  uint64
 	from, to uint64
+	last     checkpoint // last is the checkpoint that the range continues.
 	// isHead is set if the range ends at the head. The deposit count at the head is then requested
 	// too.
 	isHead  bool
@@ -121,14 +122,19 @@ func (x *Index) nextQuery(client string, head uint64, final *chain.Block) *event
 	q := &eventQuery{version: x.version, from: from, to: min(head, from+x.rangeSizerOf(client).blocks-1), final: final}
 	q.isFirst = len(x.checkpoints) == 0 && x.startBlock() > 0
 	q.isHead = q.to == head
+	q.last = x.lastCheckpoint()
 	return q
 }
 
 // readRange reads one range of blocks. It reads the last block's header before and after the
-// events, to detect a reorg.
+// events, to detect a reorg. The caller can have read the first of these.
 func (x *Index) readRange(ctx context.Context, c *chain.Client, q *eventQuery) error {
 	contract := common.Address(x.cfg.Network.DepositContract)
-	calls := []rpc.BatchElem{chain.GetBlock(q.to, &q.before), x.getEvents(q.from, q.to, &q.logs)}
+	var calls []rpc.BatchElem
+	if q.before == nil {
+		calls = append(calls, chain.GetBlock(q.to, &q.before))
+	}
+	calls = append(calls, x.getEvents(q.from, q.to, &q.logs))
 	if q.isHead {
 		q.count = &countResult{}
 		calls = append(calls, chain.CountDeposits(contract, q.to, &q.count.output))
@@ -143,15 +149,17 @@ func (x *Index) readRange(ctx context.Context, c *chain.Client, q *eventQuery) e
 		x.shrinkRange(c.URL, q)
 		return err
 	}
-	for i, call := range calls {
-		for _, asked := range []*countResult{q.count, q.base} {
-			if asked != nil && call.Result == &asked.output {
-				asked.err = call.Error
-				calls[i].Error = nil
-			}
+	var err error
+	for _, call := range calls {
+		switch {
+		case q.count != nil && call.Result == &q.count.output:
+			q.count.err = call.Error
+		case q.base != nil && call.Result == &q.base.output:
+			q.base.err = call.Error
+		default:
+			err = errors.Join(err, call.Error)
 		}
 	}
-	err := errors.Join(calls[0].Error, calls[1].Error, calls[len(calls)-1].Error)
 	if err == nil && q.before == nil && !q.isHead {
 		err = errNoBlock
 	}

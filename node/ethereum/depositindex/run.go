@@ -34,6 +34,7 @@ func (x *Index) Run(ctx context.Context, view func() *fsm.View) error {
 		return nil
 	}
 	u := &updater{indexer: x, view: view, log: x.log}
+	defer x.followed.Store(nil)
 	retry := sleep.Backoff(firstIdleRetry, maxIdleRetry)
 	var waiter chan<- struct{}
 	for ctx.Err() == nil {
@@ -86,6 +87,7 @@ type updater struct {
 	log            *slog.Logger
 	endpoints      *chain.Clients
 	historyChecker chain.HistoryChecker
+	following      following
 
 	loggedAt   time.Time
 	loggedCode waiting.Code
@@ -98,14 +100,26 @@ const requestsPerUpdate = 10
 
 func (u *updater) update(ctx context.Context) (complete bool, err error) {
 	x := u.indexer
+	if head := u.follow(ctx); head != nil {
+		x.followed.Store(head)
+		return true, nil
+	}
+	var c *chain.Client
 	var status chain.Status
 	defer func() {
 		x.recordResult(status, err)
+		u.following = following{}
+		if !complete || err != nil {
+			status.Head = nil
+		} else if x.cfg.IdlePoll == 0 { // Otherwise updates are so rare that each checks the chain.
+			u.following = following{client: c, head: status.Head.Hash}
+		}
+		x.followed.Store(status.Head)
 		if w := (*waiting.Reason)(nil); errors.As(err, &w) && u.endpoints != nil {
 			u.endpoints.SwitchClient(w)
 		}
 	}()
-	c, err := u.connect(ctx)
+	c, err = u.connect(ctx)
 	if err != nil {
 		return false, err
 	}

@@ -64,7 +64,9 @@ type Controller struct {
 	genesis     genesisSearch
 	// caughtUp is set if the last iteration ran all its steps, with a complete index and a chain
 	// that advances.
-	caughtUp  bool
+	caughtUp bool
+	// settled is the chain as the last iteration read it, or nil if that left something to finish.
+	settled   *chainView
 	idleRetry backoff.ExponentialBackOff
 	// importsChecked is the number of the newest final block when checkImports last looked up the
 	// deposits of imported keys.
@@ -137,7 +139,11 @@ func (c *Controller) Run(ctx context.Context, s Session) error {
 			c.log.Debug("deposit pass ended early", "error", err)
 		}
 		c.waitForWork(ctx, s, view, err)
-		c.waitWhileIdle(ctx, s, view)
+		if c.cfg.Off {
+			c.waitWhileIdle(ctx, s, view)
+		} else {
+			c.rest(ctx, s, view)
+		}
 	}
 	c.clients = nil
 	c.client = nil
@@ -221,6 +227,7 @@ func (c *Controller) iterate(ctx context.Context, s Session) error {
 		it.addReason(waiting.For(waiting.Unconfigured, "no execution client configured: set --execution-rpc"))
 	}
 	c.caughtUp = false
+	c.settled = nil
 	for _, step := range steps {
 		err := step(ctx)
 		if w := (*waiting.Reason)(nil); errors.As(err, &w) {

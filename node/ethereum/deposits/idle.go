@@ -12,9 +12,9 @@ import (
 // With Config.Off, an idle cluster reads the chain rarely, because providers charge for every call.
 // These intervals keep five nodes below 20,000 calls a day.
 //
-// A cluster that makes deposits never slows down. If it did, it would miss blocks that a reorg
-// removes. It must see them, because a third-party deposit in such a block can be included again
-// (see checkKey).
+// A cluster that makes deposits reads every block (rest.go). Otherwise it would miss blocks that a
+// reorg removes. It must see them, because a third-party deposit in such a block can be included
+// again (see checkKey).
 const (
 	idleIterationInterval = 3 * time.Minute
 	idleIndexInterval     = 15 * time.Minute
@@ -25,7 +25,7 @@ const (
 // waitWhileIdle extends the pause after an iteration, for as long as the cluster is idle. The
 // parameter before is the state with which that iteration began.
 func (c *Controller) waitWhileIdle(ctx context.Context, s Session, before *fsm.View) {
-	if !c.cfg.Off || !c.cfg.Configured() || !c.isIdle(before) {
+	if !c.cfg.Configured() || !c.isIdle(before) {
 		return
 	}
 	pause := idleIterationInterval

@@ -45,7 +45,12 @@ func TestIdleCallsPerDay(t *testing.T) {
 		nodes  int
 		off    bool
 		period time.Duration
-	}{{3, true, idleIndexInterval}, {5, true, idleIndexInterval}, {3, false, time.Minute}} {
+		most   int64
+	}{
+		{3, true, idleIndexInterval, 20_000},
+		{5, true, idleIndexInterval, 20_000},
+		{3, false, 2 * 32 * slot, 170_000},
+	} {
 		chaintest.InVirtualTime(t, func(t *testing.T, chain *chaintest.Chain) {
 			s := newScene(t, chain, 1)
 			s.Ask("a", 1) // An earlier deposit adds calls that check the chain's history.
@@ -61,10 +66,10 @@ func TestIdleCallsPerDay(t *testing.T) {
 				s.mine()
 				s.wait(slot)
 			}
-			perDay := calls.Load() * int64(24*time.Hour/c.period)
+			perDay := calls.Load() * int64(24*time.Hour) / int64(c.period)
 			t.Logf("%d nodes, deposits off: %v, calls per day: %d", c.nodes, c.off, perDay)
 			require.Empty(t, s.Status())
-			require.Equal(t, c.off, perDay <= 20_000, "only a cluster that makes no deposits slows down")
+			require.LessOrEqual(t, perDay, c.most)
 		})
 	}
 }

@@ -36,11 +36,14 @@ func (it *depositIteration) reportStatus(ctx context.Context) error {
 	sameCode := old.GetCode() == string(now.Code)
 	detailIsDue := old.GetDetail() != now.Detail && since >= detailInterval
 	if sameCode && !detailIsDue && !fundsChanged(old.GetFunds(), funds, since) {
+		isHeldBack := old.GetDetail() != now.Detail || fundsChanged(old.GetFunds(), funds, detailInterval)
+		it.noteSettled(!isHeldBack)
 		return nil
 	}
 	if err := it.setStatus(ctx, now, funds); err != nil {
 		return err
 	}
+	it.noteSettled(true)
 	if !sameCode && now.Code != "" {
 		it.log.Warn("deposits wait", "code", now.Code, "reason", now.Detail)
 	} else if !sameCode {

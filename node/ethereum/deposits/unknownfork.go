@@ -27,12 +27,12 @@ func (it *depositIteration) stopAtUnknownFork(ctx context.Context) error {
 }
 
 // unconfirmedForks returns the unknown forks that have not stopped the account yet.
-func (it *depositIteration) unconfirmedForks(view *fsm.View) (forks []string) {
-	account := it.account(view)
-	if it.cfg.CheckForks == nil || account == nil {
+func (c *Controller) unconfirmedForks(view *fsm.View) (forks []string) {
+	account := c.account(view)
+	if c.cfg.CheckForks == nil || account == nil {
 		return nil
 	}
-	for _, fork := range it.cfg.CheckForks().Unknown {
+	for _, fork := range c.cfg.CheckForks().Unknown {
 		if !fsm.HasStoppedAtFork(account, fork) {
 			forks = append(forks, fork)
 		}

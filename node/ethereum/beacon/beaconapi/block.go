@@ -13,8 +13,8 @@ import (
 
 // Header identifies a block.
 type Header struct {
-	Root Bytes32
-	Slot uint64
+	Root, Parent Bytes32
+	Slot         uint64
 }
 
 // Header returns the canonical block with the given ID, which is "head" or a slot. For "head", it
@@ -29,7 +29,8 @@ func (c *Client) Header(ctx context.Context, id string) (h Header, exists bool, 
 			Canonical bool    `json:"canonical"`
 			Header    struct {
 				Message struct {
-					Slot Number `json:"slot"`
+					Slot   Number  `json:"slot"`
+					Parent Bytes32 `json:"parent_root"`
 				} `json:"message"`
 			} `json:"header"`
 		} `json:"data"`
@@ -43,7 +44,8 @@ func (c *Client) Header(ctx context.Context, id string) (h Header, exists bool, 
 	if id == StateHead {
 		err = CheckVerified(answer.Optimistic)
 	}
-	return Header{answer.Data.Root, uint64(answer.Data.Header.Message.Slot)}, answer.Data.Canonical, err
+	m := answer.Data.Header.Message
+	return Header{answer.Data.Root, m.Parent, uint64(m.Slot)}, answer.Data.Canonical, err
 }
 
 // HeaderAt returns the canonical block of a slot.
@@ -56,7 +58,6 @@ func (c *Client) HeaderAt(ctx context.Context, slot uint64) (h Header, exists bo
 type Block struct {
 	Header
 
-	Parent       Bytes32
 	Proposer     uint64
 	Attestations []Attestation
 	// SyncBits has one bit for each seat of the sync committee.
@@ -180,8 +181,7 @@ func (c *Client) blockFrom(ctx context.Context, path string, root Bytes32) (*Blo
 		return nil, fmt.Errorf("block %s from beacon node %s has no list of attestations", root.String(), c.Origin)
 	}
 	b := &Block{
-		Header:       Header{root, uint64(m.Slot)},
-		Parent:       m.Parent,
+		Header:       Header{root, m.Parent, uint64(m.Slot)},
 		Proposer:     uint64(m.Proposer),
 		Attestations: m.Body.Attestations,
 		SyncBits:     m.Body.Sync.Bits,

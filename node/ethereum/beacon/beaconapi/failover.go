@@ -48,8 +48,23 @@ func (n *Nodes) FailOver(failed *Client) {
 // Try calls do with one node after another, beginning with the node in use and ending with those
 // that are behind. It stops when a call succeeds, or when it fails with an error that switching
 // nodes would not fix.
-func (n *Nodes) Try(ctx context.Context, do func(*Client) error) (err error) {
-	for _, c := range n.failoverOrder(ctx) {
+func (n *Nodes) Try(ctx context.Context, do func(*Client) error) error {
+	return n.try(ctx, n.failoverOrder(ctx), do)
+}
+
+// TryCurrentFirst is [Nodes.Try] without the requests that compare the nodes' heads. It is for a
+// caller who knows that the node in use is not behind.
+func (n *Nodes) TryCurrentFirst(ctx context.Context, do func(*Client) error) error {
+	return n.try(ctx, n.fromCurrent(), do)
+}
+
+func (n *Nodes) fromCurrent() []*Client {
+	first := n.currentIndex.Load()
+	return slices.Concat(n.Clients[first:], n.Clients[:first])
+}
+
+func (n *Nodes) try(ctx context.Context, order []*Client, do func(*Client) error) (err error) {
+	for _, c := range order {
 		failure := do(c)
 		if !isFaultOfNode(failure) {
 			n.currentIndex.Store(int64(slices.Index(n.Clients, c)))

@@ -86,8 +86,7 @@ func (n *Nodes) failoverOrder(ctx context.Context) []*Client {
 	if heads == nil || time.Since(heads.At) >= headsCacheTTL {
 		heads = n.ReadHeads(ctx)
 	}
-	first := n.currentIndex.Load()
-	order := slices.Concat(n.Clients[first:], n.Clients[:first])
+	order := n.fromCurrent()
 	slices.SortStableFunc(order, func(a, b *Client) int { return cmp.Compare(heads.Lag(a), heads.Lag(b)) })
 	return order
 }
