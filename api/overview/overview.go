@@ -16,12 +16,13 @@ import (
 	"math/big"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/health"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/node/ethereum/epochs"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
@@ -56,7 +57,7 @@ type Config struct {
 	Slot time.Duration
 	// Epochs remembers what was signed in the latest epochs, and KeyEpochs what a key did on the
 	// chain.
-	Epochs    *epochs.Ledger
+	Epochs    *duty.Ledger
 	KeyEpochs facts.KeyEpochs
 	// IsCurrent reports whether this node's state has caught up with the leader's. Contact with the
 	// leader does not prove that. It is nil if the state is not replicated.

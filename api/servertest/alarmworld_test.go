@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
@@ -46,6 +48,7 @@ type alarmWorld struct {
 	genesis    time.Time
 	slot       uint64
 	watcher    atomic.Pointer[watcher.Watcher]
+	ledger     *duty.Ledger
 	stopLeader func()
 	// shares is nil unless the leader tracks the pods.
 	shares *shares.Shares
@@ -78,6 +81,7 @@ func newImportingWorld(h *harness) *alarmWorld {
 		ofSigner: facts.Report{ID: "node-a", Signer: true, Proposals: signer.ProposalLog{Since: time.Now()}},
 		chain:    newAlarmChain(h.T),
 	}
+	w.ledger = h.newLedger(duty.Clock{Genesis: w.genesis, Epoch: simEpoch})
 	w.chain.propose(0, w.block)
 	w.changeLeader()
 	reports := facts.NewReports(w.report, inProcess(http.NotFound))
@@ -140,6 +144,7 @@ func (w *alarmWorld) changeLeader() {
 		},
 	}, w.genesis, simSlot, simSlots)
 	require.NoError(w, err)
+	next.AddTo(w.ledger)
 	var earlier *watcher.Summary
 	if former := w.watcher.Swap(next); former != nil {
 		earlier = former.Summary()
@@ -150,7 +155,7 @@ func (w *alarmWorld) changeLeader() {
 		next.SendResultsTo(w.shares.RecordChain)
 		leading.Go(func() { _ = w.shares.Run(ctx, w.node.Session()) })
 	}
-	leading.Go(func() { _ = next.Run(ctx, w.node.Session(), earlier, watcher.Span{}) })
+	leading.Go(func() { _ = next.Run(ctx, w.node.Session(), earlier, duty.Span{}) })
 	w.stopLeader = func() {
 		cancel()
 		leading.Wait()

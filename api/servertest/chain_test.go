@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api"
@@ -44,15 +46,15 @@ func TestBlocksRaiseItemsAboutPoolsSyncDutiesAndFees(t *testing.T) {
 		const epoch = time.Minute
 		report := h.reportSetter()
 		now := time.Now()
-		stopped := watcher.Group{
-			Holder:  watcher.Holder{Pool: "a"},
-			Counts:  watcher.Counts{MissedAttestations: 4},
+		stopped := duty.Group{
+			Holder:  duty.Holder{Pool: "a"},
+			Counts:  duty.Counts{MissedAttestations: 4},
 			Failing: 4,
 			Stopped: true,
 		}
-		unsynced := watcher.Group{
-			Holder:      watcher.Holder{Pool: "b"},
-			Counts:      watcher.Counts{MissedSyncMessages: 24, SyncMessages: 2},
+		unsynced := duty.Group{
+			Holder:      duty.Holder{Pool: "b"},
+			Counts:      duty.Counts{MissedSyncMessages: 24, SyncMessages: 2},
 			FailingSync: 1,
 		}
 		report(facts.Report{
@@ -61,8 +63,8 @@ func TestBlocksRaiseItemsAboutPoolsSyncDutiesAndFees(t *testing.T) {
 				Epoch: 9,
 				Began: now.Add(-epoch),
 				Ended: now,
-				Pools: []watcher.Group{stopped, unsynced},
-				Pods:  []watcher.Group{stopped, unsynced},
+				Pools: []duty.Group{stopped, unsynced},
+				Pods:  []duty.Group{stopped, unsynced},
 				Hours: []watcher.Hour{{
 					Start:  now.Truncate(time.Hour),
 					First:  now.Add(-5 * epoch),
@@ -98,12 +100,12 @@ func TestPodsThatStopTogetherRaiseOneItemOfEachKind(t *testing.T) {
 		report := h.reportSetter()
 		chain := &watcher.Summary{
 			Epoch: 9,
-			Pools: []watcher.Group{{Holder: watcher.Holder{Pool: "default"}, Stopped: true}},
+			Pools: []duty.Group{{Holder: duty.Holder{Pool: "default"}, Stopped: true}},
 		}
 		for slot, name := range []string{"a", "b"} {
 			h.remoteKeys(name, name, 1)
-			pod := watcher.Holder{Pool: "default", Namespace: "default", Pod: name}
-			chain.Pods = append(chain.Pods, watcher.Group{Holder: pod, Failing: 1})
+			pod := duty.Holder{Pool: "default", Namespace: "default", Pod: name}
+			chain.Pods = append(chain.Pods, duty.Group{Holder: pod, Failing: 1})
 			chain.Missed = append(chain.Missed, watcher.Proposal{Holder: pod, Slot: uint64(slot), At: time.Now()})
 		}
 		report(facts.Report{Chain: chain})

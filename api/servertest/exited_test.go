@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/overview/facts"
@@ -26,8 +28,8 @@ func TestSyncCommitteeItemNamesItsKeyAndRemedy(t *testing.T) {
 		report := h.reportSetter()
 		key := fmt.Sprintf("%#x", simKey(0))
 		itemWith := func(failing int64) wire.AttentionItem {
-			g := watcher.Group{Holder: watcher.Holder{Pool: "main"}, FailingSync: failing, FailingSyncKey: key}
-			report(facts.Report{Chain: &watcher.Summary{Epoch: 99, Ended: time.Now(), Pods: []watcher.Group{g}}})
+			g := duty.Group{Holder: duty.Holder{Pool: "main"}, FailingSync: failing, FailingSyncKey: key}
+			report(facts.Report{Chain: &watcher.Summary{Epoch: 99, Ended: time.Now(), Pods: []duty.Group{g}}})
 			return h.requireAttention("duties-missed")[0]
 		}
 		require.Regexp(h, key+" missed most of its messages, as did 2 other keys.$", itemWith(3).Text)

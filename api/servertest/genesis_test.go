@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api"
@@ -25,7 +27,7 @@ func (h *harness) checkingActivity(beforeGenesis bool) {
 	h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
 	h.change(func(c *api.Config) {
 		c.Validators.RestAfterProof = time.Hour
-		c.Validators.KeyDuties = func(uint64) (watcher.KeyDuties, bool) { return watcher.KeyDuties{}, false }
+		c.Validators.KeyDuties = func(uint64) (duty.KeyDuties, bool) { return duty.KeyDuties{}, false }
 		c.Validators.BeforeGenesis = func(context.Context) bool { return beforeGenesis }
 	})
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api"
@@ -18,16 +20,21 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
-	"github.com/keysteward/keysteward/node/ethereum/epochs"
 )
 
-// keepEpochs gives the node a ledger that reads each entry at once.
-func (h *harness) keepEpochs(genesis time.Time, epoch time.Duration) {
-	ledger := epochs.New(epochs.Clock{Genesis: genesis, Epoch: epoch})
+// newLedger returns a ledger that reads each entry of the node at once.
+func (h *harness) newLedger(clock duty.Clock) *duty.Ledger {
+	ledger := duty.NewLedger(clock)
 	h.node.Observe = func(entry []byte, results []fsm.Result, before, after *fsm.View) {
 		ledger.Observe(entry, results, before, after)
 		ledger.Drain(time.Now)
 	}
+	return ledger
+}
+
+// keepEpochs gives the node a ledger.
+func (h *harness) keepEpochs(genesis time.Time, epoch time.Duration) {
+	ledger := h.newLedger(duty.Clock{Genesis: genesis, Epoch: epoch})
 	h.change(func(c *api.Config) { c.Overview.Epochs = ledger })
 }
 
@@ -48,7 +55,7 @@ func newGridWorld(h *harness) *alarmWorld {
 	w := newImportingWorld(h)
 	h.keepEpochs(w.genesis, simEpoch)
 	h.change(func(c *api.Config) {
-		c.Overview.KeyEpochs = func(index uint64) watcher.RecentDuties { return w.watcher.Load().Recent(index) }
+		c.Overview.KeyEpochs = func(index uint64) duty.RecentDuties { return w.watcher.Load().Recent(index) }
 	})
 	w.startClient()
 	w.run(3)
@@ -129,16 +136,16 @@ func TestGridShowsOnlyChainResultsForKeystores(t *testing.T) {
 		h.assignKeys("bad", "u2", 2)
 		h.assignKeys("absent", "u3", 1)
 		genesis := time.Now().Add(-100 * mainnetEpoch)
-		group := func(pod string, attested int64) watcher.Group {
-			holder := watcher.Holder{Pool: fsm.DefaultPool, Namespace: "default", Pod: pod}
-			return watcher.Group{
+		group := func(pod string, attested int64) duty.Group {
+			holder := duty.Holder{Pool: fsm.DefaultPool, Namespace: "default", Pod: pod}
+			return duty.Group{
 				Holder: holder,
-				Counts: watcher.Counts{Attested: attested, MissedAttestations: 2 - attested},
+				Counts: duty.Counts{Attested: attested, MissedAttestations: 2 - attested},
 			}
 		}
 		reports := facts.NewReports(func() facts.Report {
 			epoch := uint64(time.Since(genesis)/mainnetEpoch) - 2
-			pods := []watcher.Group{group("good", 2), group("bad", 1)}
+			pods := []duty.Group{group("good", 2), group("bad", 1)}
 			return facts.Report{ID: "node-a", Chain: &watcher.Summary{Epoch: epoch, Pods: pods}}
 		}, inProcess(http.NotFound))
 		h.change(func(c *api.Config) {

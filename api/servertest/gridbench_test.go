@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
@@ -15,7 +17,6 @@ import (
 	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/epochs"
 )
 
 // BenchmarkGrid builds the grid, with the health of each row, for 100,000 keys on 100 pods.
@@ -37,8 +38,8 @@ func BenchmarkGrid(b *testing.B) {
 		pod := &fsmpb.Pod{Namespace: "default", Name: fmt.Sprint("pod-", i), Uid: strconv.Itoa(i)}
 		n.Must(fsmpb.NewCommand(&fsmpb.AllocateToSigner{Pod: pod, Keys: keys / pods, PoolOnly: true}))
 	}
-	clock := epochs.Clock{Genesis: time.Now().Add(-100 * mainnetEpoch), Epoch: mainnetEpoch}
-	ledger := epochs.New(clock)
+	clock := duty.Clock{Genesis: time.Now().Add(-100 * mainnetEpoch), Epoch: mainnetEpoch}
+	ledger := duty.NewLedger(clock)
 	n.Observe = ledger.Observe
 	for _, epoch := range []int64{50, 100} {
 		n.SetClock(clock.Start(epoch).UnixMilli())

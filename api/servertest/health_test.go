@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api"
@@ -169,14 +171,14 @@ func TestHealthPrefersTheChainToSignatures(t *testing.T) {
 				Validators: []*fsmpb.Validator{{Pubkey: unhex(h.T, key), Status: "active_ongoing", Index: uint64(i)}},
 			}))
 		}
-		groups := []watcher.Group{
+		groups := []duty.Group{
 			{
-				Holder: watcher.Holder{Pool: "default", Namespace: "default", Pod: "files"},
-				Counts: watcher.Counts{Attested: 1},
+				Holder: duty.Holder{Pool: "default", Namespace: "default", Pod: "files"},
+				Counts: duty.Counts{Attested: 1},
 			},
 			{
-				Holder: watcher.Holder{Pool: "default", Namespace: "default", Pod: "web"},
-				Counts: watcher.Counts{MissedAttestations: 1}, Failing: 1, Why: watcher.WhyLate,
+				Holder: duty.Holder{Pool: "default", Namespace: "default", Pod: "web"},
+				Counts: duty.Counts{MissedAttestations: 1}, Failing: 1, Why: duty.WhyLate,
 			},
 		}
 		summary := &watcher.Summary{Epoch: 99, Ended: time.Now(), Pods: groups}

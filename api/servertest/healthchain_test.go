@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api"
@@ -56,17 +58,17 @@ func TestHealthOfAKeyUsesItsOwnResultsOnTheChain(t *testing.T) {
 		h.activate(keys[0], 1)
 		h.activate(keys[1], 2)
 		h.advance(4 * mainnetEpoch)
-		summary := &watcher.Summary{Epoch: 99, Ended: time.Now(), Pods: []watcher.Group{{
-			Holder: watcher.Holder{Pool: "default", Namespace: "default", Pod: "web"},
-			Counts: watcher.Counts{Attested: 1, MissedAttestations: 1}, Failing: 1,
+		summary := &watcher.Summary{Epoch: 99, Ended: time.Now(), Pods: []duty.Group{{
+			Holder: duty.Holder{Pool: "default", Namespace: "default", Pod: "web"},
+			Counts: duty.Counts{Attested: 1, MissedAttestations: 1}, Failing: 1,
 		}}}
 		h.withChainClock(func() *watcher.Summary { return summary })
 		var isForgotten atomic.Bool
-		results := map[uint64]watcher.RecentDuties{1: {Epoch: 99, Attested: 3}, 2: {Epoch: 99, Missed: 3}}
+		results := map[uint64]duty.RecentDuties{1: {Epoch: 99, Attested: 3}, 2: {Epoch: 99, Missed: 3}}
 		h.change(func(c *api.Config) {
-			c.Overview.KeyEpochs = func(index uint64) watcher.RecentDuties {
+			c.Overview.KeyEpochs = func(index uint64) duty.RecentDuties {
 				if isForgotten.Load() {
-					return watcher.RecentDuties{}
+					return duty.RecentDuties{}
 				}
 				return results[index]
 			}

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
@@ -20,12 +22,10 @@ import (
 	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
-	"github.com/keysteward/keysteward/node/ethereum/epochs"
 )
 
 // The epochs of a [dayWorld] are as long as mainnet's, but have few slots, so that a day is quick.
@@ -43,7 +43,8 @@ type dayWorld struct {
 	*harness
 
 	chain      *alarmChain
-	clock      epochs.Clock
+	clock      duty.Clock
+	ledger     *duty.Ledger
 	slot, keys uint64
 	watcher    *watcher.Watcher
 	stopLeader func()
@@ -66,7 +67,7 @@ func dayKey(i uint64) []byte { return binary.BigEndian.AppendUint64(make([]byte,
 
 func newDayWorld(h *harness, pods ...dayPod) *dayWorld {
 	w := &dayWorld{
-		harness: h, chain: newAlarmChain(h.T), clock: epochs.Clock{Genesis: time.Now(), Epoch: mainnetEpoch},
+		harness: h, chain: newAlarmChain(h.T), clock: duty.Clock{Genesis: time.Now(), Epoch: mainnetEpoch},
 		stopLeader: func() {}, isLost: func(uint64) bool { return false }, isDead: map[uint64]bool{}, isCurrent: true,
 	}
 	for _, p := range pods {
@@ -115,18 +116,14 @@ func (w *dayWorld) committee(slot uint64) (members []uint64) {
 // restart replaces all that the answering node keeps in memory, as if it had started from a
 // snapshot.
 func (w *dayWorld) restart() {
-	ledger := epochs.New(w.clock)
-	w.node.Observe = func(entry []byte, results []fsm.Result, before, after *fsm.View) {
-		ledger.Observe(entry, results, before, after)
-		ledger.Drain(time.Now)
-	}
+	w.ledger = w.newLedger(w.clock)
 	w.reports = facts.NewReports(func() facts.Report {
 		return facts.Report{ID: "node-a", Signer: true, Chain: w.watcher.Summary()}
 	}, inProcess(http.NotFound))
 	gate, err := access.NewGate(access.Config{}, w.node.View, prometheus.NewRegistry())
 	require.NoError(w, err)
 	w.service, err = overview.New(overview.Config{
-		Gate: gate, Reports: w.reports, Epochs: ledger, Genesis: w.clock.Genesis, Epoch: w.clock.Epoch,
+		Gate: gate, Reports: w.reports, Epochs: w.ledger, Genesis: w.clock.Genesis, Epoch: w.clock.Epoch,
 		IsCurrent: func() bool { return w.isCurrent },
 	}, httpserver.Config{Node: w.node, Registry: prometheus.NewRegistry()})
 	require.NoError(w, err)
@@ -138,6 +135,7 @@ func (w *dayWorld) changeLeader() {
 		URL: "http://127.0.0.1", Network: simNetwork, HTTP: &http.Client{Transport: w.chain},
 	}, w.clock.Genesis, daySlot, simSlots)
 	require.NoError(w, err)
+	next.AddTo(w.ledger)
 	var earlier *watcher.Summary
 	if w.watcher != nil {
 		earlier = w.watcher.Summary()
@@ -145,7 +143,7 @@ func (w *dayWorld) changeLeader() {
 	w.watcher = next
 	ctx, cancel := context.WithCancel(w.Context())
 	var leading sync.WaitGroup
-	leading.Go(func() { _ = next.Run(ctx, w.node.Session(), earlier, watcher.Span{}) })
+	leading.Go(func() { _ = next.Run(ctx, w.node.Session(), earlier, duty.Span{}) })
 	w.stopLeader = func() {
 		cancel()
 		leading.Wait()

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api"
@@ -16,7 +18,6 @@ import (
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
@@ -169,10 +170,10 @@ func TestKeyPageOnAFollowerSurvivesAHangingLeader(t *testing.T) {
 		f.leader.activate(key, 4711)
 		knowsDuties := func(known bool) func(*api.Config) {
 			return func(c *api.Config) {
-				c.Validators.KeyDuties = func(uint64) (watcher.KeyDuties, bool) {
-					return watcher.KeyDuties{
+				c.Validators.KeyDuties = func(uint64) (duty.KeyDuties, bool) {
+					return duty.KeyDuties{
 						Epoch:  9,
-						Counts: watcher.Counts{Attested: 3, MissedAttestations: 1},
+						Counts: duty.Counts{Attested: 3, MissedAttestations: 1},
 					}, known
 				}
 			}

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api"
@@ -223,7 +225,7 @@ func TestCallerOfAPoolPausesOnlyThatPool(t *testing.T) {
 func TestQuarantineWaitsForTheChainWithABeaconNode(t *testing.T) {
 	t.Parallel()
 	h := withSigner(t, func(c *api.Config) {
-		c.Validators.KeyDuties = func(uint64) (watcher.KeyDuties, bool) { return watcher.KeyDuties{}, false }
+		c.Validators.KeyDuties = func(uint64) (duty.KeyDuties, bool) { return duty.KeyDuties{}, false }
 	})
 	secret := foreignKeys(t, 1)[0]
 	h.imports(secret)
@@ -265,14 +267,14 @@ func TestOverviewShowsChainDutiesOrElseSignatures(t *testing.T) {
 		require.Len(h, h.pageRows("key", "/assignments?by=key&state=silent"), 3)
 
 		now := time.Now()
-		web := watcher.Holder{Pool: "default", Namespace: "default", Pod: "web"}
+		web := duty.Holder{Pool: "default", Namespace: "default", Pod: "web"}
 		report := facts.Report{ID: "node-a", Signer: true, Chain: &watcher.Summary{
 			Epoch: 101, Began: now.Add(-2 * epoch), Ended: now.Add(-epoch),
-			Hours: []watcher.Hour{{Start: now.Truncate(time.Hour), Counts: watcher.Counts{Attested: 5}}},
-			Pools: []watcher.Group{{Holder: watcher.Holder{Pool: "default"}}, {Holder: watcher.Holder{Pool: "lido"}}},
-			Pods: []watcher.Group{
-				{Holder: web, Counts: watcher.Counts{MissedAttestations: 2}, Failing: 2, Why: watcher.WhyNotSigned},
-				{Holder: watcher.Holder{Pool: "default"}, Failing: 1, Why: watcher.WhyUnassigned},
+			Hours: []watcher.Hour{{Start: now.Truncate(time.Hour), Counts: duty.Counts{Attested: 5}}},
+			Pools: []duty.Group{{Holder: duty.Holder{Pool: "default"}}, {Holder: duty.Holder{Pool: "lido"}}},
+			Pods: []duty.Group{
+				{Holder: web, Counts: duty.Counts{MissedAttestations: 2}, Failing: 2, Why: duty.WhyNotSigned},
+				{Holder: duty.Holder{Pool: "default"}, Failing: 1, Why: duty.WhyUnassigned},
 			},
 			Upcoming: []watcher.Proposal{{Holder: web, At: now}, {Holder: web, At: now.Add(time.Minute)}},
 		}}

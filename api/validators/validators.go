@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/internal/credentials"
 	"github.com/keysteward/keysteward/api/wire"
@@ -117,7 +119,7 @@ type Config struct {
 	// KeyDuties returns a validator's duties as the chain recorded them. It is nil without a beacon
 	// node. If it is set, an operator's confirmation alone does not end a key's quarantine: the
 	// chain must also show that the key is inactive.
-	KeyDuties func(index uint64) (watcher.KeyDuties, bool)
+	KeyDuties func(index uint64) (duty.KeyDuties, bool)
 	// BeforeGenesis reports whether the beacon nodes show that the chain has yet to begin. It can
 	// be nil.
 	BeforeGenesis func(context.Context) bool

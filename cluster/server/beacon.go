@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/validators"
 	"github.com/keysteward/keysteward/node"
@@ -220,12 +222,13 @@ func (o *options) addWatcher(c *components, chain *validators.Chain) error {
 	if err != nil {
 		return fmt.Errorf("--beacon-api: %w", err)
 	}
+	c.dutyWatcher.AddTo(c.epochLedger)
 	c.dutyWatcher.ExportFrom(c.node.View, c.overview.Reports.Chain)
 	c.beaconControllers = append(c.beaconControllers,
 		node.ControllerFunc("watcher", func(ctx context.Context, s *node.Session) error {
 			c.dutyWatcher.SendResultsTo(c.signer.Shares().RecordChain)
 			from, to := s.WithoutLeader()
-			return c.dutyWatcher.Run(ctx, s, c.overview.Reports.Chain(), watcher.Span{From: from, To: to})
+			return c.dutyWatcher.Run(ctx, s, c.overview.Reports.Chain(), duty.Span{From: from, To: to})
 		}))
 	return c.addJustifiedRecorder(cfg, chain)
 }

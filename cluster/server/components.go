@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/keysteward/keysteward/api"
@@ -34,7 +36,6 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
-	"github.com/keysteward/keysteward/node/ethereum/epochs"
 	"github.com/keysteward/keysteward/node/ethereum/keys"
 	"github.com/keysteward/keysteward/node/ethereum/pq"
 	"github.com/keysteward/keysteward/node/ethereum/pqcache"
@@ -77,7 +78,7 @@ type components struct {
 	deposits  *deposits.Controller
 	// epochLedger remembers what was signed in the latest epochs. It is nil if the genesis time of
 	// the chain is unknown.
-	epochLedger *epochs.Ledger
+	epochLedger *duty.Ledger
 	// beacon is nil without --beacon-api.
 	beacon *beacon.Controller
 	// dutyWatcher is nil without --beacon-api, or if the genesis time of the chain is unknown.

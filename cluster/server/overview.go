@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/operation"
 	"github.com/keysteward/keysteward/api/overview"
@@ -14,7 +16,6 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	execution "github.com/keysteward/keysteward/node/ethereum/chain"
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
@@ -33,7 +34,7 @@ func (o *options) addOverview(c *components, d deposits.Config) {
 			return r
 		}, c.memberTransport),
 		Epochs:      c.epochLedger,
-		KeyEpochs:   func(index uint64) watcher.RecentDuties { return c.dutyWatcher.Recent(index) },
+		KeyEpochs:   func(index uint64) duty.RecentDuties { return c.dutyWatcher.Recent(index) },
 		IsCurrent:   func() bool { return c.freshness.Current() },
 		LearnBackup: c.learnBackup,
 		Gloas:       execution.GloasTime(o.deposits.network),

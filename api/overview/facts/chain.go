@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 )
@@ -26,13 +28,13 @@ const summaryMaxAgeEpochs = 4
 
 // MissReason returns why a group of keys missed duties. If the keys did not sign, it uses the
 // members' reports to tell whether the remote signer refused the pod's requests or was never asked.
-func (f *Facts) MissReason(g watcher.Group) wire.MissReason {
+func (f *Facts) MissReason(g duty.Group) wire.MissReason {
 	refusedInEpoch := func(r wire.SigningRefusals) bool {
 		isOfPod := r.Namespace == g.Namespace && r.Pod == g.Pod
 		return isOfPod && r.First.Before(f.Chain.Ended) && r.Last.After(f.Chain.Began)
 	}
 	switch {
-	case g.Why != watcher.WhyNotSigned:
+	case g.Why != duty.WhyNotSigned:
 		return wire.MissReason(g.Why)
 	case g.Pod == "":
 		return wire.MissReasonNotSigned

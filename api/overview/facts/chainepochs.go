@@ -4,14 +4,15 @@ import (
 	"cmp"
 	"maps"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
-	"github.com/keysteward/keysteward/node/ethereum/epochs"
 )
 
 // ChainEpochs has what the leaders' latest summaries say about each pool and pod, by epoch. A value
 // is never modified; an update creates a new one.
-type ChainEpochs map[int64]map[epochs.Holder]ChainResult
+type ChainEpochs map[int64]map[duty.Holder]ChainResult
 
 // ChainResult is what the chain has recorded for a group of keys in one epoch.
 type ChainResult struct {
@@ -46,14 +47,14 @@ func (r *Reports) chainEpochs() ChainEpochs {
 }
 
 func (c ChainEpochs) withSummary(epoch int64, s *watcher.Summary) ChainEpochs {
-	results := make(map[epochs.Holder]ChainResult)
-	listed := make(map[string]watcher.Counts)
+	results := make(map[duty.Holder]ChainResult)
+	listed := make(map[string]duty.Counts)
 	failingFor := make(map[string]int32)
 	for _, g := range s.Pods {
 		listed[g.Pool] = listed[g.Pool].Plus(g.Counts)
 		failingFor[g.Pool] = max(failingFor[g.Pool], resultOfGroup(g).FailingFor)
 		if g.Pod != "" {
-			results[epochs.Holder(g.Holder)] = resultOfGroup(g)
+			results[g.Holder] = resultOfGroup(g)
 		}
 	}
 	for _, g := range s.Pools {
@@ -62,20 +63,20 @@ func (c ChainEpochs) withSummary(epoch int64, s *watcher.Summary) ChainEpochs {
 		if g.MissedAttestations == listed[g.Pool].MissedAttestations {
 			r.Unlisted = int32(g.Attested - listed[g.Pool].Attested) //nolint:gosec // they count keys
 		}
-		results[epochs.Holder{Pool: g.Pool}] = r
+		results[duty.Holder{Pool: g.Pool}] = r
 	}
 	next := ChainEpochs{epoch: results}
 	maps.Copy(next, c)
-	maps.DeleteFunc(next, func(e int64, _ map[epochs.Holder]ChainResult) bool {
-		return e <= epoch-epochs.Kept
+	maps.DeleteFunc(next, func(e int64, _ map[duty.Holder]ChainResult) bool {
+		return e <= epoch-duty.Kept
 	})
 	return next
 }
 
 //nolint:gosec // they count keys
-func resultOfGroup(g watcher.Group) ChainResult {
+func resultOfGroup(g duty.Group) ChainResult {
 	failingFor := min(g.Failing, 1)
-	for _, k := range cmp.Or(g.Missing, &watcher.Missing{}).Keys {
+	for _, k := range cmp.Or(g.Missing, &duty.Missing{}).Keys {
 		if k.IsFailing {
 			failingFor = max(failingFor, k.Epochs)
 		}

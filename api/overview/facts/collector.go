@@ -5,14 +5,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/internal/assumed"
 	"github.com/keysteward/keysteward/api/internal/pqview"
 	"github.com/keysteward/keysteward/api/internal/signinhealth"
 	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
-	"github.com/keysteward/keysteward/node/ethereum/epochs"
 	"github.com/keysteward/keysteward/node/ethereum/pq"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/sleep"
@@ -25,7 +25,7 @@ type Sources struct {
 	Gate      *access.Gate
 	Reports   *Reports
 	SignIn    SignInService
-	Epochs    *epochs.Ledger
+	Epochs    *duty.Ledger
 	KeyEpochs KeyEpochs
 	// IsCurrent reports whether this node's state has caught up with the leader's.
 	IsCurrent func() bool
@@ -80,12 +80,11 @@ func (s *Sources) Started() time.Time {
 // Collector collects facts, and remembers what it needs for the next time. It is not safe for
 // concurrent use.
 type Collector struct {
-	sources    *Sources
-	last       *Facts
-	history    auditHistory
-	silent     silentKeyScan
-	recipients watcher.RecipientChanges
-	pqCounts   pq.Counter
+	sources  *Sources
+	last     *Facts
+	history  auditHistory
+	silent   duty.SilentScan
+	pqCounts pq.Counter
 }
 
 // Hints say what the checks made of earlier facts. They decide how soon a scan is repeated,
@@ -101,7 +100,7 @@ type Hints struct {
 
 // NewCollector returns a collector that has collected nothing yet.
 func NewCollector(sources *Sources, settings Settings) *Collector {
-	return &Collector{sources: sources, last: &Facts{Settings: settings, Scan: &Scan{}}}
+	return &Collector{sources: sources, last: &Facts{Settings: settings, Scan: &Scan{}, past: sources.Epochs.Past()}}
 }
 
 // Collect returns the present facts.
@@ -113,7 +112,7 @@ func (c *Collector) Collect(now time.Time, hints Hints) *Facts {
 	progress := c.last.updated(s.IsCurrent, now) // It must be asked before the state is read.
 	view := s.Node.View()
 	f := &Facts{
-		Settings: c.last.Settings, Progress: progress, Scan: c.last.Scan,
+		Settings: c.last.Settings, Progress: progress, Scan: c.last.Scan, past: c.last.past,
 		At: now, View: view, Status: s.Node.Status(), Reports: s.Reports.All(),
 	}
 	f.Unused = f.UnusedProducts(view)
@@ -135,9 +134,8 @@ func (c *Collector) addHistory(f *Facts) {
 	c.history.read(f.View, f.At)
 	f.Retirements = slices.Clone(c.history.retirements)
 	f.IgnoredStakeChanges = slices.Clone(c.history.ignored)
-	f.LastPaused = c.last.LastPaused.updated(f.View, c.history.takeResumed(), f.At, f.Epoch)
-	f.Grants = c.last.Grants.Updated(f.View)
-	f.RecipientChanged = c.recipients.Latest(f.View, f.At)
+	f.past.Follow(f.View, f.At, f.Epoch)
+	f.RecipientChanged = f.past.RecipientChanges()
 }
 
 func (c *Collector) addMembers(f *Facts) {
@@ -168,7 +166,9 @@ func (c *Collector) addChain(f *Facts, isRecovering bool) {
 		return
 	}
 	f.Chain = withoutLastEpoch(f.Chain)
-	c.silent.update(f, isRecovering)
+	if f.currentAt.Equal(f.At) {
+		c.silent.Update(NewKeyJudge(f, f.View, 0).Judge, isRecovering)
+	}
 	f.Silent = c.silent.SilentKeys
 }
 

@@ -6,6 +6,8 @@ package facts
 import (
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/internal/signinhealth"
 	"github.com/keysteward/keysteward/api/wire"
@@ -66,7 +68,7 @@ type Facts struct {
 	Standstill *watcher.Standstill
 	// Silent has the keys that have not signed an attestation recently. It is a fallback, and is
 	// set only if Chain is missing or outdated.
-	Silent SilentKeys
+	Silent duty.SilentKeys
 
 	// PQ is nil unless Heze is scheduled, or the cluster uses post-quantum keys. In a large cluster
 	// it can be older than the other facts.
@@ -74,8 +76,8 @@ type Facts struct {
 
 	// RecipientChanged says when each pool last changed its fee recipient.
 	RecipientChanged map[string]time.Time
-	LastPaused       RecentPauses
-	Grants           watcher.Grants
+	// past goes on following the audit log, so it can be newer than the other facts.
+	past *duty.Past
 	// Retirements and IgnoredStakeChanges are from the audit records of the last day.
 	Retirements         []Retirement
 	IgnoredStakeChanges []*fsmpb.Audit

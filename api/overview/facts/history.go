@@ -32,14 +32,6 @@ type auditHistory struct {
 	retirements []Retirement
 	// ignored has the records of stake changes that the beacon chain ignored.
 	ignored []*fsmpb.Audit
-	// resumed has the pauses that have ended since the last call of takeResumed.
-	resumed RecentPauses
-}
-
-func (h *auditHistory) takeResumed() RecentPauses {
-	resumed := h.resumed
-	h.resumed = nil
-	return resumed
 }
 
 func (h *auditHistory) read(view *fsm.View, now time.Time) {
@@ -59,13 +51,6 @@ func (h *auditHistory) read(view *fsm.View, now time.Time) {
 				Since: httpserver.Time(a.GetWallMs()),
 			}
 			h.leaders = slices.Insert(h.leaders[:min(len(h.leaders), maxLeaders-1)], 0, l)
-		case auditaction.SigningResume:
-			if h.resumed == nil {
-				h.resumed = make(RecentPauses)
-			}
-			for one := range view.Unfold(a) {
-				h.resumed[one.GetObject()] = httpserver.Time(a.GetWallMs())
-			}
 		case auditaction.KeyRetire:
 			for one := range view.Unfold(a) {
 				h.readRetirement(view, one)

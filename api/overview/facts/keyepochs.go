@@ -8,8 +8,9 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 )
 
 // KeyEpochsPath is the URL path on the Raft port at which the leader serves a validator's results.
@@ -24,7 +25,7 @@ const (
 
 // KeyEpochs returns the latest results of the validator with the given index, as this node has read
 // them from the chain.
-type KeyEpochs func(index uint64) watcher.RecentDuties
+type KeyEpochs func(index uint64) duty.RecentDuties
 
 // ServeHTTP answers another member.
 func (f KeyEpochs) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -38,9 +39,9 @@ func (f KeyEpochs) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // KeyOnChain asks the leader for the key's recent results on the chain. It returns no results if
 // the request fails.
-func (s *Sources) KeyOnChain(k *fsmpb.Key) watcher.RecentDuties {
+func (s *Sources) KeyOnChain(k *fsmpb.Key) duty.RecentDuties {
 	if len(s.Reports.chainEpochs()) == 0 || k.GetValidatorStatus() == "" {
-		return watcher.RecentDuties{}
+		return duty.RecentDuties{}
 	}
 	status := s.Node.Status()
 	if status.IsLeader && s.KeyEpochs != nil {
@@ -51,10 +52,10 @@ func (s *Sources) KeyOnChain(k *fsmpb.Key) watcher.RecentDuties {
 			return s.Reports.fetchKeyDuties(p.Raft, k.GetValidatorIndex())
 		}
 	}
-	return watcher.RecentDuties{}
+	return duty.RecentDuties{}
 }
 
-func (r *Reports) fetchKeyDuties(address string, index uint64) (d watcher.RecentDuties) {
+func (r *Reports) fetchKeyDuties(address string, index uint64) (d duty.RecentDuties) {
 	ctx, cancel := context.WithTimeout(context.Background(), keyEpochsTimeout)
 	defer cancel()
 	url := "http://" + address + KeyEpochsPath + "?index=" + strconv.FormatUint(index, 10)
@@ -69,7 +70,7 @@ func (r *Reports) fetchKeyDuties(address string, index uint64) (d watcher.Recent
 	defer answer.Body.Close()
 	body := io.LimitReader(answer.Body, maxKeyEpochsBytes)
 	if answer.StatusCode != http.StatusOK || json.NewDecoder(body).Decode(&d) != nil {
-		return watcher.RecentDuties{}
+		return duty.RecentDuties{}
 	}
 	return d
 }

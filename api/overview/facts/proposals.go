@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
@@ -65,12 +67,12 @@ func ProposalOf(p watcher.Proposal) wire.Proposal {
 func (f *Facts) ExplainProposal(p watcher.Proposal, lacks ProposalFailure) wire.Proposal {
 	explained := ProposalOf(p)
 	explained.Why = cmp.Or(wire.MissReason(p.Why), wire.MissReasonUnknown)
-	if p.Why != "" && p.Why != watcher.WhyNotSigned {
+	if p.Why != "" && p.Why != duty.WhyNotSigned {
 		return explained
 	}
 	requests := requestsFor(f, p, lacks)
 	signed := slices.ContainsFunc(requests, func(r signer.ProposalRequest) bool { return r.Refusal == "" })
-	neededSigner := p.Why == watcher.WhyNotSigned || (lacks == NoPayload && hasSignedBlock(f.View, p))
+	neededSigner := p.Why == duty.WhyNotSigned || (lacks == NoPayload && hasSignedBlock(f.View, p))
 	switch {
 	case signed, lacks == NoBlock && len(f.SignaturesOf(p.Slot)) > 0:
 		explained.Why = wire.MissReasonLate

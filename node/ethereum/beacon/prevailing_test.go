@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
@@ -54,7 +56,7 @@ func watchedFinality(t *testing.T, cfg beaconapi.Config) watcher.Finality {
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*recordedSlot)
 	defer cancel()
-	require.NoError(t, w.Run(ctx, upToDate().Session(), nil, watcher.Span{}))
+	require.NoError(t, w.Run(ctx, upToDate().Session(), nil, duty.Span{}))
 	return w.Summary().Outlook.Finality
 }
 

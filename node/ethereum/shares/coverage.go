@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/internal/results"
@@ -139,7 +141,7 @@ func (t *podTracker) countCoverage(view *fsm.View, pool uint32, table *assignmen
 		lacking := n.pods < table.copies
 		oneGroup := len(table.groups) > 0 && n.pods > 0 && !n.twoGroups
 		fullyCovered := !lacking && !oneGroup
-		if fullyCovered || !mayBeActive(view, key) || isPaused(view, key) {
+		if fullyCovered || duty.OfKey(view, key).Excuse != "" {
 			continue
 		}
 		if n.pods == 0 {
@@ -202,7 +204,7 @@ func (c *Coverage) addPod(
 		c.Working[uid] = true
 	}
 	for i, key := range p.loaded {
-		if may.Work || !isActive(view, p.loaded[i][:]) {
+		if may.Work || !duty.OfKey(view, p.loaded[i][:]).IsActive() {
 			copies[key] = copies[key].withPod(group, p.results, p.state)
 		}
 	}

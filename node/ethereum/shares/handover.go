@@ -3,6 +3,8 @@ package shares
 import (
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -97,5 +99,6 @@ func (h *handover) covers(other *podKey, key validator.PublicKey, withSync bool)
 	if !other.isLoaded() {
 		return false
 	}
-	return !isActive(h.view, key[:]) || (!isReady(h.member) && isPaused(h.view, key[:]))
+	expected := duty.OfKey(h.view, key[:])
+	return !expected.IsActive() || (!isReady(h.member) && !expected.IsDue())
 }

@@ -43,7 +43,7 @@ type SignedBlock struct {
 // same duty.
 type journal struct {
 	mu     sync.Mutex
-	duties map[dutyGroup]map[duty]entry
+	duties map[dutyGroup]map[dutyID]entry
 	unsent map[answerGroup][]validator.PublicKey
 	blocks []SignedBlock
 }
@@ -62,9 +62,9 @@ type answerGroup struct {
 	signed bool
 }
 
-// duty identifies one duty of a key within an epoch. The slot is 0 for an attestation, because a
+// dutyID identifies one duty of a key within an epoch. The slot is 0 for an attestation, because a
 // key attests once per epoch.
-type duty struct {
+type dutyID struct {
 	key  validator.PublicKey
 	slot uint64
 }
@@ -77,7 +77,7 @@ type entry struct {
 
 // journalKeys returns the map keys under which the journal records a request. It returns false if
 // the request is too old, or of a kind that is not tracked.
-func (s *Shares) journalKeys(r *Request) (dutyGroup, duty, bool) {
+func (s *Shares) journalKeys(r *Request) (dutyGroup, dutyID, bool) {
 	present := s.slotAt(s.cfg.Now())
 	slot := r.Slot
 	if r.Kind == SyncMessage {
@@ -87,7 +87,7 @@ func (s *Shares) journalKeys(r *Request) (dutyGroup, duty, bool) {
 	if r.Kind == Attestation {
 		slot = 0
 	}
-	return p, duty{r.Key, slot}, r.Kind != OtherMessage && p.epoch+1 >= s.epochOf(present)
+	return p, dutyID{r.Key, slot}, r.Kind != OtherMessage && p.epoch+1 >= s.epochOf(present)
 }
 
 // Asked records a signing request from a pod of a shared pool, after [Shares.Check] has allowed it.
@@ -106,20 +106,20 @@ func (s *Shares) Asked(r *Request) (contradicts bool) {
 // isFirstOfSlot reports whether this is the pod's first request to this node for a block of the
 // request's slot.
 func (s *Shares) isFirstOfSlot(r *Request) bool {
-	_, known := s.journal.add(dutyGroup{podIDOf(r.Pod), firstBlock, s.epochOf(r.Slot)}, duty{slot: r.Slot}, 0)
+	_, known := s.journal.add(dutyGroup{podIDOf(r.Pod), firstBlock, s.epochOf(r.Slot)}, dutyID{slot: r.Slot}, 0)
 	return !known
 }
 
 // add records the first request for a duty. If the duty already has a request, add returns that
 // earlier entry and true.
-func (j *journal) add(p dutyGroup, d duty, root uint64) (entry, bool) {
+func (j *journal) add(p dutyGroup, d dutyID, root uint64) (entry, bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if first, known := j.duties[p][d]; known {
 		return first, true
 	}
 	if j.duties[p] == nil {
-		j.duties[p] = map[duty]entry{}
+		j.duties[p] = map[dutyID]entry{}
 	}
 	j.duties[p][d] = entry{root: root}
 	return entry{}, false
@@ -170,7 +170,7 @@ func (s *Shares) TakeAnswers() (list []Answers) {
 	j := &s.journal
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	maps.DeleteFunc(j.duties, func(p dutyGroup, _ map[duty]entry) bool { return p.epoch+1 < epoch })
+	maps.DeleteFunc(j.duties, func(p dutyGroup, _ map[dutyID]entry) bool { return p.epoch+1 < epoch })
 	for p, keys := range j.unsent {
 		list = append(list, Answers{
 			Pod:    p.pod.proto(),

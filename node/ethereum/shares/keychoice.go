@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -214,7 +216,7 @@ func (t *podTracker) chooseKeys(
 	}
 	if isReady(m) && p.work != fsmpb.PoolPod_WORK_WORKING {
 		lent := t.keyToLend(view, m.GetPool(), table, now)
-		if lent != nil && !slices.ContainsFunc(share, func(key []byte) bool { return canAttest(view, key) }) {
+		if lent != nil && !slices.ContainsFunc(share, func(key []byte) bool { return duty.OfKey(view, key).IsDue() }) {
 			keys[validator.PublicKey(lent)] = true
 		}
 	}
@@ -283,4 +285,23 @@ func (t *podTracker) whyNotReady(
 		return "the validator client has not loaded its keys yet"
 	}
 	return ""
+}
+
+// findLendable picks a key to lend to a pod, so that the pod can show that it works by attesting
+// with that key. The key must be active. A key that has attested recently and is not paused is
+// preferred. The result is nil if no key is active.
+func findLendable(view *fsm.View, keys [][]byte, present uint64) (found []byte) {
+	for _, key := range keys {
+		expected := duty.OfKey(view, key)
+		if !expected.IsActive() {
+			continue
+		}
+		if expected.IsDue() && duty.AttestedSince(view, key, max(present, 1)-1) {
+			return key
+		}
+		if found == nil || !duty.OfKey(view, found).IsDue() {
+			found = key
+		}
+	}
+	return found
 }

@@ -3,6 +3,8 @@ package shares
 import (
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -180,9 +182,9 @@ func (p *podRecord) rebuildAssignment(view *fsm.View, table *assignmentTable, m 
 		if !worked && p.work != fsmpb.PoolPod_WORK_FAILED {
 			k.dueFrom = epoch + startEpochs
 		}
-		if !attested && canAttest(view, key[:]) {
+		if !attested && duty.OfKey(view, key[:]).IsDue() {
 			due = true
-			attested = attestedRecently(view, key[:], epoch)
+			attested = duty.AttestedSince(view, key[:], max(epoch, 1)-1)
 		}
 	}
 	// A pod that worked under the previous leader is assumed to be signing still. The exception is
@@ -279,7 +281,7 @@ func (p *podRecord) endEpoch(view *fsm.View, epoch uint64, othersWorked bool) (f
 
 func (p *podRecord) hasDueKey(view *fsm.View, epoch uint64) bool {
 	for key, k := range p.keys {
-		if k.assigned && k.dueFrom <= epoch && canAttest(view, key[:]) {
+		if k.assigned && k.dueFrom <= epoch && duty.OfKey(view, key[:]).IsDue() {
 			return true
 		}
 	}

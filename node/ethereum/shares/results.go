@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/internal/results"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -136,9 +138,9 @@ func (p *podRecord) countKeys(view *fsm.View, epoch uint64) {
 		switch {
 		case k.attestsIn(epoch + 1):
 			inUse++
-		case !k.assigned, !canAttest(view, key[:]):
+		case !k.assigned, !duty.OfKey(view, key[:]).IsDue():
 			k.unusedEpochs = 0
-		case p.owesDuties(k, epoch) && attestedSince(view, key[:], epoch):
+		case p.owesDuties(k, epoch) && duty.AttestedSince(view, key[:], epoch):
 			k.unusedEpochs = min(k.unusedEpochs+1, startEpochs)
 		}
 		if k.isUnused() {

@@ -73,7 +73,7 @@ func New(cfg Config) *Shares {
 	epoch := slot * time.Duration(cfg.SlotsPerEpoch)
 	return &Shares{
 		cfg: cfg, slot: slot, epoch: epoch,
-		journal: journal{duties: map[dutyGroup]map[duty]entry{}, unsent: map[answerGroup][]validator.PublicKey{}},
+		journal: journal{duties: map[dutyGroup]map[dutyID]entry{}, unsent: map[answerGroup][]validator.PublicKey{}},
 	}
 }
 

@@ -6,18 +6,19 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
 // refuseFeeRecipient refuses a message that names another fee recipient than the key's pool.
 //
-// A payload may also name an address that was allowed in the last [watcher.SettlingEpochs]. Its
+// A payload may also name an address that was allowed in the last [duty.SettlingEpochs]. Its
 // proposer has announced that address for the slot, and cannot take the announcement back. The
 // signed block commits to the payload, so a refusal would only lose the fees.
 func (c Chain) refuseFeeRecipient(
@@ -34,7 +35,7 @@ func (c Chain) refuseFeeRecipient(
 	if bytes.Equal(want, m.FeeRecipient[:]) {
 		return nil
 	}
-	settling := time.Duration(watcher.SettlingEpochs*c.SlotsPerEpoch*c.SecondsPerSlot) * time.Second
+	settling := time.Duration(duty.SettlingEpochs*c.SlotsPerEpoch*c.SecondsPerSlot) * time.Second
 	isPayload := m.Type == message.TypeExecutionPayloadEnvelope
 	if isPayload && wasAllowedSince(view, pubkey, *m.FeeRecipient, now.Add(-settling)) {
 		return nil

@@ -3,12 +3,13 @@ package checks
 import (
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/scope"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/format"
 )
 
@@ -70,7 +71,7 @@ func coverageItems(f *facts.Facts) (items []Item) {
 			// gives the start a timer of its own, so the normal, shorter grace period restarts
 			// once the pods have started.
 			it.Title += " yet"
-			it.Grace += watcher.SettlingEpochs * f.Epoch
+			it.Grace += duty.SettlingEpochs * f.Epoch
 		}
 		explainByExpiredTokens(f, &it, c.Pool)
 		items = append(items, it)

@@ -5,11 +5,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/scope"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/format"
 )
 
@@ -135,7 +136,7 @@ func poolMissedDutiesItem(pool, text string) Item {
 
 // withMissing gives an item the start of its fault, and the first of the keys that miss. The text
 // names them only if other keys work. m can be nil.
-func withMissing(it Item, m *watcher.Missing, missing int, othersWork bool) Item {
+func withMissing(it Item, m *duty.Missing, missing int, othersWork bool) Item {
 	it.IsStartUnknown = true
 	if m == nil {
 		return it
@@ -154,17 +155,17 @@ func withMissing(it Item, m *watcher.Missing, missing int, othersWork bool) Item
 	return it
 }
 
-func withMissingOf(it Item, g watcher.Group) Item {
+func withMissingOf(it Item, g duty.Group) Item {
 	return withMissing(it, g.Missing, int(g.Failing), g.Attested > 0)
 }
 
-func missedText(f *facts.Facts, g watcher.Group, why wire.MissReason) string {
+func missedText(f *facts.Facts, g duty.Group, why wire.MissReason) string {
 	return fmt.Sprintf("%d of its %s for epoch %d did not reach the chain.%s",
 		g.MissedAttestations, format.Plural(int(g.Attested+g.MissedAttestations), "attestation"),
 		f.Chain.Epoch, missTexts[why])
 }
 
-func stoppedItem(f *facts.Facts, pool watcher.Group) Item {
+func stoppedItem(f *facts.Facts, pool duty.Group) Item {
 	return Item{
 		Kind:           PoolStopped,
 		Began:          stoppedSince(f, pool.Pool),
@@ -184,7 +185,7 @@ func stoppedItem(f *facts.Facts, pool watcher.Group) Item {
 func stoppedSince(f *facts.Facts, pool string) (last time.Time) {
 	for _, g := range f.Chain.Pods {
 		if g.Pool == pool && g.Missing != nil {
-			last = facts.LaterOf(last, g.Missing.Since)
+			last = duty.LaterOf(last, g.Missing.Since)
 		}
 	}
 	return last

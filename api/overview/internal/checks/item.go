@@ -5,12 +5,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/scope"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 )
 
 // Item is what a check finds: a problem that needs a person's attention.
@@ -126,7 +127,7 @@ func podItem(kind *Kind, p *fsmpb.Pod, since time.Time) Item {
 
 // holderItem begins an item about a pod, or about a pool if the holder names no pod. The title is
 // the name of the pod or pool, followed by predicate.
-func holderItem(kind *Kind, h watcher.Holder, since time.Time, predicate string) Item {
+func holderItem(kind *Kind, h duty.Holder, since time.Time, predicate string) Item {
 	it := Item{Kind: kind, Scope: scope.Holder(h), Since: since}
 	it.Title = it.Scope.Name() + " " + predicate
 	if h.Pod == "" {
@@ -136,7 +137,7 @@ func holderItem(kind *Kind, h watcher.Holder, since time.Time, predicate string)
 }
 
 func holderScope(pool string, p *fsmpb.Pod) scope.Scope {
-	return scope.Holder(watcher.Holder{Pool: pool, Namespace: p.GetNamespace(), Pod: p.GetName()})
+	return scope.Holder(duty.Holder{Pool: pool, Namespace: p.GetNamespace(), Pod: p.GetName()})
 }
 
 // hasLasted reports whether at least d has passed since wallMs, which is in Unix milliseconds.

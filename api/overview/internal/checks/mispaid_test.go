@@ -3,6 +3,8 @@ package checks
 import (
 	"testing"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/overview/facts/factstest"
@@ -14,7 +16,7 @@ func TestBurnedFeesOfAPoolWithoutARecipientRaiseTheItem(t *testing.T) {
 	for _, builder := range []string{"", "0xB0"} {
 		f := factstest.New().Facts()
 		f.Chain = &watcher.Summary{Mispaid: []watcher.Proposal{
-			{Holder: watcher.Holder{Pool: "default"}, Slot: 7, At: f.At, PaidTo: "0x00", PaidBy: builder},
+			{Holder: duty.Holder{Pool: "default"}, Slot: 7, At: f.At, PaidTo: "0x00", PaidBy: builder},
 		}}
 		require.Contains(t, onlyItemOf(t, &mispaidBlocks, f).Text, "paid the zero address")
 	}

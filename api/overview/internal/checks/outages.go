@@ -3,14 +3,15 @@ package checks
 import (
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/overview/facts"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/format"
 )
 
 // recoveryEpochs is how long the effects of an outage can show: a validator client needs
 // SettlingEpochs to sign with all its keys again, and the chain is read an epoch later.
-const recoveryEpochs = watcher.SettlingEpochs + 1
+const recoveryEpochs = duty.SettlingEpochs + 1
 
 // maxOutageGap is the longest time between two observations that still count as the same outage.
 const maxOutageGap = 3 * facts.ReportInterval

@@ -4,10 +4,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/shell"
@@ -73,7 +74,7 @@ func faultItems(f *facts.Facts, pool string, m *fsmpb.PoolPod, r *shares.Results
 	if r == nil {
 		return nil
 	}
-	holder := watcher.Holder{Pool: pool, Namespace: m.GetPod().GetNamespace(), Pod: m.GetPod().GetName()}
+	holder := duty.Holder{Pool: pool, Namespace: m.GetPod().GetNamespace(), Pod: m.GetPod().GetName()}
 	add := func(kind *Kind, predicate, text, action string) {
 		it := holderItem(kind, holder, time.Time{}, predicate)
 		it.Text = text
@@ -107,7 +108,7 @@ func faultItems(f *facts.Facts, pool string, m *fsmpb.PoolPod, r *shares.Results
 			"Read the log of its validator client, and repair or restart it.")
 	}
 	if r.WrongVotes.IsFault() {
-		items = append(items, wrongVotesItem(watcher.Group{Holder: holder, WrongVotes: r.WrongVotes}))
+		items = append(items, wrongVotesItem(duty.Group{Holder: holder, WrongVotes: r.WrongVotes}))
 	}
 	if r.Lost.Count > 0 && f.At.Sub(r.Lost.Last) <= blockRetention {
 		items = append(items, lostBlockItem(m.GetPod(), r))
@@ -115,7 +116,7 @@ func faultItems(f *facts.Facts, pool string, m *fsmpb.PoolPod, r *shares.Results
 	return items
 }
 
-func wrongVotesItem(g watcher.Group) Item {
+func wrongVotesItem(g duty.Group) Item {
 	v := g.WrongVotes
 	it := holderItem(VotesWrong, g.Holder, time.Time{}, "votes for the wrong blocks")
 	it.Text = fmt.Sprintf("Of %d attestations in %d epochs, %d had a wrong target and "+

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/scope"
 	"github.com/keysteward/keysteward/api/wire"
@@ -177,7 +179,7 @@ func withRefusedPayloads(f *facts.Facts, lost []watcher.Proposal) []watcher.Prop
 			}
 			key, _ := validator.ParsePublicKey(r.Key)
 			lost = append(lost, watcher.Proposal{
-				Holder: watcher.HolderOf(f.View, f.View.Key(key[:])),
+				Holder: duty.HolderOf(f.View, f.View.Key(key[:])),
 				Slot:   r.Slot,
 				At:     r.At,
 				Pubkey: r.Key,
@@ -193,7 +195,7 @@ func proposalItem(f *facts.Facts, c lossCause, failed []watcher.Proposal) Item {
 	last := failed[0]
 	holder := last.Holder
 	if slices.ContainsFunc(failed, func(p watcher.Proposal) bool { return p.Holder != last.Holder }) {
-		holder = watcher.Holder{Pool: c.pool}
+		holder = duty.Holder{Pool: c.pool}
 	}
 	which := func(noun string) string {
 		if len(failed) == 1 {

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/scope"
@@ -14,7 +16,6 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/signerreason"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
@@ -203,7 +204,7 @@ func refusalsEnded(f *facts.Facts, r wire.SigningRefusals) bool {
 func followsRecipientChange(f *facts.Facts, r wire.SigningRefusals) bool {
 	pool, _ := shares.PoolOfPod(f.View, &fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod, Uid: r.PodUID})
 	changed := f.RecipientChanged[pool]
-	return !r.First.Before(changed) && r.Last.Sub(changed) < watcher.SettlingEpochs*f.Epoch
+	return !r.First.Before(changed) && r.Last.Sub(changed) < duty.SettlingEpochs*f.Epoch
 }
 
 // wentToAnotherMember reports whether only members without beacon nodes have refused a pod's votes,

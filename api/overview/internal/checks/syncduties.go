@@ -4,11 +4,12 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/scope"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/format"
 )
@@ -19,7 +20,7 @@ const adviceCheckSyncClient = "Read the validator client's log, " +
 // ReasonSync marks the item about missed sync committee duties.
 const ReasonSync = "sync"
 
-func syncItem(f *facts.Facts, g watcher.Group) Item {
+func syncItem(f *facts.Facts, g duty.Group) Item {
 	it := Item{Kind: DutiesMissed, Scope: scope.Pool(g.Pool), Title: "Pool " + g.Pool}
 	if g.Pod != "" {
 		it = podItem(DutiesMissed, &fsmpb.Pod{Namespace: g.Namespace, Name: g.Pod}, time.Time{})

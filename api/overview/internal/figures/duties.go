@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/overview/facts"
@@ -14,7 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 )
 
-func seesHolder(c *access.Caller, h watcher.Holder) bool {
+func seesHolder(c *access.Caller, h duty.Holder) bool {
 	s := scope.Holder(h)
 	return s.IsVisibleTo(c)
 }
@@ -25,7 +27,7 @@ func chainDuties(f *facts.Facts, c *access.Caller) (d wire.ChainDuties) {
 	}
 	d.Epoch = httpserver.Int(f.Chain.Epoch)
 	d.Ended = f.Chain.Ended
-	groups := func(all []watcher.Group) (list []wire.DutyGroup) {
+	groups := func(all []duty.Group) (list []wire.DutyGroup) {
 		for _, g := range all {
 			if seesHolder(c, g.Holder) {
 				list = append(list, wire.DutyGroup{
@@ -98,7 +100,7 @@ func addDay(f *facts.Facts, d *wire.ChainDuties, first time.Time) {
 	for i := range facts.HoursOfDay {
 		d.Hours = append(d.Hours, wire.ChainHour{Start: first.Add(time.Duration(i) * time.Hour)})
 	}
-	var day watcher.Counts
+	var day duty.Counts
 	read := 0
 	for _, h := range f.Chain.Hours {
 		i := int(h.Start.Sub(first) / time.Hour)

@@ -4,13 +4,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
-	"github.com/keysteward/keysteward/node/ethereum/epochs"
 )
 
 // Builder has the facts from which the cells of one grid are made. A cell is first filled from
@@ -19,7 +19,7 @@ type Builder struct {
 	*facts.KeyJudge
 
 	sources        *facts.Sources
-	clock          epochs.Clock
+	clock          duty.Clock
 	now            time.Time
 	first, present int64
 	chain          facts.ChainEpochs
@@ -27,7 +27,7 @@ type Builder struct {
 
 // NewBuilder returns nil if the chain has no epochs yet, or its clock is unknown.
 func NewBuilder(j *facts.KeyJudge, sources *facts.Sources) *Builder {
-	clock := epochs.Clock{Genesis: j.Genesis, Epoch: j.Epoch}
+	clock := duty.Clock{Genesis: j.Genesis, Epoch: j.Epoch}
 	now := time.Now()
 	if clock.Epoch == 0 || now.Before(clock.Genesis) {
 		return nil
@@ -35,17 +35,17 @@ func NewBuilder(j *facts.KeyJudge, sources *facts.Sources) *Builder {
 	present := clock.At(now)
 	return &Builder{
 		KeyJudge: j, sources: sources, clock: clock, now: now,
-		first: max(0, present+1-epochs.Kept), present: present, chain: sources.ChainEpochs(),
+		first: max(0, present+1-duty.Kept), present: present, chain: sources.ChainEpochs(),
 	}
 }
 
 // signedCells converts cells of the ledger, which is this node's record of what was signed in each
 // epoch. signed can be nil.
-func (b *Builder) signedCells(signed []epochs.Cell) []wire.EpochCell {
+func (b *Builder) signedCells(signed []duty.Cell) []wire.EpochCell {
 	cells := make([]wire.EpochCell, b.present+1-b.first)
 	for i := range cells {
 		cells[i].State = wire.EpochStateUnknown
-		if i >= len(signed) || signed[i] == (epochs.Cell{State: epochs.Unknown}) {
+		if i >= len(signed) || signed[i] == (duty.Cell{State: duty.Unknown}) {
 			continue
 		}
 		c := signed[i]
@@ -58,7 +58,7 @@ func (b *Builder) signedCells(signed []epochs.Cell) []wire.EpochCell {
 }
 
 // cellsOfRow returns the cells of a pod or a shared pool.
-func (b *Builder) cellsOfRow(h epochs.Holder) []wire.EpochCell {
+func (b *Builder) cellsOfRow(h duty.Holder) []wire.EpochCell {
 	cells := b.signedCells(b.sources.Epochs.Row(h, b.first, b.now))
 	var failingFor int32
 	for i := range slices.Backward(cells) {
@@ -117,7 +117,7 @@ func (b *Builder) CellsOfKey(c *access.Caller, k *fsmpb.Key) []wire.EpochCell {
 	}
 	cells := b.signedCells(b.sources.Epochs.Key(b.View, k, b.first, b.now))
 	onChain := b.sources.KeyOnChain(k)
-	holder := epochs.Holder(watcher.HolderOf(b.View, k))
+	holder := duty.HolderOf(b.View, k)
 	heldSince := time.UnixMilli(a.GetSinceWallMs())
 	for i := range cells {
 		epoch := b.first + int64(i)
@@ -155,7 +155,7 @@ func override(r facts.ChainResult, cell *wire.EpochCell) {
 	if expected == 0 {
 		return
 	}
-	state := wire.EpochState(epochs.Judge(attested, expected))
+	state := wire.EpochState(duty.StateOf(attested, expected))
 	if r.FailingFor == 0 && wire.IsNormalLoss(attested, expected) {
 		state = wire.EpochStateDone
 	}
@@ -168,7 +168,7 @@ func override(r facts.ChainResult, cell *wire.EpochCell) {
 	}
 }
 
-func resultOfKey(d watcher.RecentDuties, epoch int64) facts.ChainResult {
+func resultOfKey(d duty.RecentDuties, epoch int64) facts.ChainResult {
 	ago := httpserver.Int(d.Epoch) - epoch
 	if ago < 0 {
 		return facts.ChainResult{}
@@ -197,7 +197,7 @@ func NewestFinished(cells []wire.EpochCell) int {
 
 // CellsIfLacking returns the cells of a row, or nil if none of the latest lacks votes. That saves
 // building whole rows for the health of a healthy cluster. b can be nil.
-func (b *Builder) CellsIfLacking(h epochs.Holder) []wire.EpochCell {
+func (b *Builder) CellsIfLacking(h duty.Holder) []wire.EpochCell {
 	if b == nil {
 		return nil
 	}

@@ -4,14 +4,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/facts/factstest"
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
-	"github.com/keysteward/keysteward/node/ethereum/epochs"
 )
 
 // doneEpochs returns how many of the epochs 90 to 93 the caller sees as done for a key. The chain
@@ -19,10 +19,10 @@ import (
 func doneEpochs(cluster *factstest.Cluster, c *access.Caller, pubkey []byte, epoch92 time.Time) (done int) {
 	view := cluster.View()
 	key := view.Key(pubkey)
-	results := map[epochs.Holder]facts.ChainResult{epochs.Holder(watcher.HolderOf(view, key)): {Attested: 1}}
+	results := map[duty.Holder]facts.ChainResult{duty.Holder(duty.HolderOf(view, key)): {Attested: 1}}
 	b := &Builder{
 		KeyJudge: &facts.KeyJudge{View: view}, sources: &facts.Sources{}, first: 90, present: 94,
-		clock: epochs.Clock{Genesis: epoch92.Add(-92 * factstest.Epoch), Epoch: factstest.Epoch},
+		clock: duty.Clock{Genesis: epoch92.Add(-92 * factstest.Epoch), Epoch: factstest.Epoch},
 		chain: facts.ChainEpochs{90: results, 91: results, 92: results, 93: results},
 	}
 	for _, cell := range b.CellsOfKey(c, key) {
@@ -58,7 +58,7 @@ func TestCellsOfAKey(t *testing.T) {
 
 func TestResultsOfAKeyCover64Epochs(t *testing.T) {
 	t.Parallel()
-	d := watcher.RecentDuties{Epoch: 70, Attested: 1, Missed: 1 << 63, MissedBlocks: 1, LostPayloads: 2}
+	d := duty.RecentDuties{Epoch: 70, Attested: 1, Missed: 1 << 63, MissedBlocks: 1, LostPayloads: 2}
 	require.Equal(t, facts.ChainResult{LostPayloads: 1}, resultOfKey(d, 69))
 	require.Equal(t, facts.ChainResult{Attested: 1, LostBlocks: 1}, resultOfKey(d, 70))
 	require.Equal(t, facts.ChainResult{Missed: 1}, resultOfKey(d, 7))

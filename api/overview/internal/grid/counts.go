@@ -3,9 +3,10 @@ package grid
 import (
 	"math"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/node/ethereum/epochs"
 )
 
 // NotAllValidatorsWork is the headline for lost duties.
@@ -82,7 +83,7 @@ func (b *Builder) awaitedOf(o Object, cell wire.EpochCell) int {
 // of them missed one. That is the rule, because a summary lists the pods with misses first.
 func newestUnlisted(
 	c facts.ChainEpochs, oldest int64,
-) (listed map[epochs.Holder]facts.ChainResult, unlisted map[string]int) {
+) (listed map[duty.Holder]facts.ChainResult, unlisted map[string]int) {
 	for epoch, results := range c {
 		if epoch >= oldest {
 			oldest = epoch

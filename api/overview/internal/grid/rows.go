@@ -10,13 +10,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/epochs"
-	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/format"
 )
 
@@ -67,11 +67,11 @@ func (b *Builder) Grid(
 }
 
 // HolderOf names a pool or pod as the ledger and the chain's summary do.
-func HolderOf(o wire.ObjectHealth) epochs.Holder {
+func HolderOf(o wire.ObjectHealth) duty.Holder {
 	if o.Kind == wire.ObjectKindPool {
-		return epochs.Holder{Pool: o.Name}
+		return duty.Holder{Pool: o.Name}
 	}
-	return epochs.Holder{Pool: cmp.Or(o.Pool, fsm.DefaultPool), Namespace: o.Namespace, Pod: o.Name}
+	return duty.Holder{Pool: cmp.Or(o.Pool, fsm.DefaultPool), Namespace: o.Namespace, Pod: o.Name}
 }
 
 // worstRowFirst orders rows by their health, and then by how recently they have missed a duty.
@@ -184,17 +184,16 @@ func (b *Builder) markForgotten(r *wire.EpochRow, pubkey []byte) {
 }
 
 // userOfRow returns who signs for a row now. Its field Since is zero if nobody does.
-func (b *Builder) userOfRow(o wire.ObjectHealth, pubkey []byte) *facts.KeyUser {
+func (b *Builder) userOfRow(o wire.ObjectHealth, pubkey []byte) *duty.User {
 	pod := &fsmpb.Pod{Namespace: o.Namespace, Name: o.Name}
 	if o.Kind == wire.ObjectKindKey {
 		pod = b.View.Key(pubkey).GetHolder()
 	}
 	if o.Shared {
-		u, _ := b.SharedPoolUser(b.View.Pool(HolderOf(o).Pool))
-		return u
+		return b.UserOfPool(b.View.Pool(HolderOf(o).Pool))
 	}
 	if a := b.View.Allocation(pod.GetNamespace(), pod.GetName()); facts.IsHeld(a) {
-		return b.UserOf(shares.Allocated(a))
+		return b.UserOfAllocation(a)
 	}
-	return &facts.KeyUser{}
+	return &duty.User{}
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/checks"
@@ -65,7 +67,7 @@ func (e *Evaluator) pausedHealth(p *fsmpb.Pause) wire.Health {
 
 // signerOutageItems returns the item which says that the remote signer signs nothing, if some of
 // the keys in r need the remote signer.
-func (e *Evaluator) signerOutageItems(r facts.KeyResults) []*checks.Item {
+func (e *Evaluator) signerOutageItems(r duty.KeyResults) []*checks.Item {
 	it := e.items.Outage()
 	if it == nil || r.Remote == 0 {
 		return nil

@@ -2,16 +2,15 @@ package health
 
 import (
 	"slices"
-	"strings"
+
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 
 	"github.com/keysteward/keysteward/api/httpserver"
-	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/checks"
 	"github.com/keysteward/keysteward/api/overview/internal/grid"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
@@ -71,22 +70,14 @@ func (e *Evaluator) KeyHealth(k *fsmpb.Key) wire.Health {
 	if own, isUnused := unusedKeys[k.GetState()]; isUnused {
 		return e.worsenByItems(own, append(items, e.itemsAffectingUnusedKey(k)...))
 	}
-	var u *facts.KeyUser
-	var pause *fsmpb.Pause
-	if k.GetState() == fsmpb.KeyState_KEY_STATE_HELD {
-		h := shares.Allocated(e.View.Allocation(k.GetHolder().GetNamespace(), k.GetHolder().GetName()))
-		u = e.UserOf(h)
-		pause = e.pauseOf(h)
-	} else {
-		u, pause = e.SharedPoolUser(e.View.PoolByID(fsm.PoolID(k)))
-	}
+	u := e.UserOfKey(k)
 	e.narrowToKey(u, k)
 	r := e.ResultOf(k, u)
 	if r.Pause == nil {
-		r = r.PausedBy(pause)
+		r = r.PausedBy(u.Pause)
 	}
-	if pause != nil {
-		items = append(items, new(checks.WidePauseItem(pause)))
+	if u.Pause != nil {
+		items = append(items, new(checks.WidePauseItem(u.Pause)))
 	}
 	h := e.worsenByItems(e.healthFromResults(r),
 		slices.Concat(items, e.itemsAffectingKey(k, u, r), e.signerOutageItems(r)))
@@ -96,21 +87,20 @@ func (e *Evaluator) KeyHealth(k *fsmpb.Key) wire.Health {
 
 // narrowToKey replaces the results of a pod or pool that misses duties with the results of the
 // single key, if the summary has them or the leader knows them.
-func (e *Evaluator) narrowToKey(u *facts.KeyUser, k *fsmpb.Key) {
-	u.OnChain, u.IsSingleKey = facts.DutiesOfKey(u.OnChain, k)
+func (e *Evaluator) narrowToKey(u *duty.User, k *fsmpb.Key) {
+	u.OnChain, u.IsSingleKey = duty.DutiesOfKey(u.OnChain, k)
 	if u.IsSingleKey || !e.asksLeader || u.OnChain.Failing == 0 {
 		return
 	}
 	const lastTwo = 0b11
 	d := e.sources.KeyOnChain(k)
-	isNew := e.IsRecent(facts.LaterOf(u.Since, e.LastPaused.LastPauseOf(fsm.KeyTarget(k.GetPubkey()))))
 	switch {
 	case d.Epoch < e.Chain.Epoch:
 	case d.Attested&1 != 0:
-		u.OnChain = watcher.Group{Counts: watcher.Counts{Attested: 1}}
+		u.OnChain = duty.Group{Counts: duty.Counts{Attested: 1}}
 		u.IsSingleKey = true
-	case d.Missed&lastTwo == lastTwo && !isNew:
-		u.OnChain = watcher.Group{Failing: 1, Why: u.OnChain.Why}
+	case d.Missed&lastTwo == lastTwo && !e.IsKeyStarting(k, u):
+		u.OnChain = duty.Group{Failing: 1, Why: u.OnChain.Why}
 		u.IsSingleKey = true
 	}
 }
@@ -120,7 +110,7 @@ func (e *Evaluator) itemsAffectingUnusedKey(k *fsmpb.Key) []*checks.Item {
 	switch {
 	case fsm.IsContradicted(k):
 		return []*checks.Item{new(checks.SignedInQuarantineItem(pool, []*fsmpb.Key{k}))}
-	case k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && strings.HasPrefix(k.GetValidatorStatus(), "active"):
+	case k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && duty.OfKey(e.View, k.GetPubkey()).IsActive():
 		return e.items.AboutPool(pool, checks.KeysIdle, checks.PoolStopped)
 	case k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING && k.GetHolder() != nil:
 		isOther := func(it *checks.Item) bool { return it.Kind != checks.QuarantineUnproven }
@@ -130,7 +120,7 @@ func (e *Evaluator) itemsAffectingUnusedKey(k *fsmpb.Key) []*checks.Item {
 }
 
 // itemsAffectingKey returns the items about a key's pod or pool that may affect the key.
-func (e *Evaluator) itemsAffectingKey(k *fsmpb.Key, u *facts.KeyUser, r facts.KeyResults) []*checks.Item {
+func (e *Evaluator) itemsAffectingKey(k *fsmpb.Key, u *duty.User, r duty.KeyResults) []*checks.Item {
 	pool := e.View.PoolOf(k)
 	var items []*checks.Item
 	if k.GetState() == fsmpb.KeyState_KEY_STATE_HELD {
@@ -138,13 +128,13 @@ func (e *Evaluator) itemsAffectingKey(k *fsmpb.Key, u *facts.KeyUser, r facts.Ke
 	} else {
 		items = e.items.AboutPool(pool, checks.DutiesMissed, checks.VotesWrong)
 	}
-	if r.Count[facts.OutcomeNotActive]+r.Count[facts.OutcomeExited] > 0 {
+	if r.Count[duty.OutcomeNotActive]+r.Count[duty.OutcomeExited] > 0 {
 		return slices.DeleteFunc(items, func(it *checks.Item) bool {
 			return it.Kind == checks.DutiesMissed && it.Reason != checks.ReasonSync
 		})
 	}
 	items = append(items, e.items.AboutPool(pool, checks.PoolStopped)...)
-	if e.SourceWait.Counts[pool].Waiting > 0 && r.Count[facts.OutcomeAttesting] == 0 {
+	if e.SourceWait.Counts[pool].Waiting > 0 && r.Count[duty.OutcomeAttesting] == 0 {
 		items = append(items, e.items.AboutPool(pool, checks.SourceNotJustified)...)
 	}
 	if k.GetState() != fsmpb.KeyState_KEY_STATE_HELD {
@@ -152,9 +142,9 @@ func (e *Evaluator) itemsAffectingKey(k *fsmpb.Key, u *facts.KeyUser, r facts.Ke
 	}
 	// A key that has just signed an attestation is not one of the keys that miss duties, unless
 	// signed attestations reach the chain late or not at all.
-	isCleared := u.Remote && e.At.Sub(r.LastSigned) < facts.SilentEpochs*e.Epoch && u.OnChain.Why != watcher.WhyLate
+	isCleared := u.Remote && e.At.Sub(r.LastSigned) < duty.SilentEpochs*e.Epoch && u.OnChain.Why != duty.WhyLate
 	if u.IsSingleKey {
-		isCleared = r.Count[facts.OutcomeAttesting] > 0
+		isCleared = r.Count[duty.OutcomeAttesting] > 0
 	}
 	return slices.DeleteFunc(items, func(it *checks.Item) bool {
 		missesAttestations := it.Kind == checks.DutiesMissed && it.Reason != checks.ReasonSync

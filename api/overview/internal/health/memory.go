@@ -5,6 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/grid"
 	"github.com/keysteward/keysteward/api/wire"
@@ -45,7 +47,7 @@ func resultsLifetime(f *facts.Facts) time.Duration {
 type resultsCache struct {
 	mu    sync.Mutex
 	since time.Time
-	byID  map[resultsID]facts.KeyResults
+	byID  map[resultsID]duty.KeyResults
 }
 
 // resultsID is the key of the cache. It changes when a pod is replaced or its number of keys
@@ -58,12 +60,12 @@ type resultsID struct {
 }
 
 // resultsOfKeys sums up the results of the keys, which must all have the user u.
-func (e *Evaluator) resultsOfKeys(id resultsID, keys iter.Seq[[]byte], u *facts.KeyUser) facts.KeyResults {
+func (e *Evaluator) resultsOfKeys(id resultsID, keys iter.Seq[[]byte], u *duty.User) duty.KeyResults {
 	c := &e.memory.results
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if reuse := resultsLifetime(e.Facts); c.byID == nil || reuse <= 0 || e.At.Sub(c.since) >= reuse {
-		c.byID = make(map[resultsID]facts.KeyResults)
+		c.byID = make(map[resultsID]duty.KeyResults)
 		c.since = e.At
 	}
 	r, known := c.byID[id]

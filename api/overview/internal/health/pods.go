@@ -6,14 +6,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/httpserver"
-	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/checks"
 	"github.com/keysteward/keysteward/api/overview/internal/grid"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/epochs"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
@@ -25,7 +25,7 @@ type podPart struct {
 	pool   string
 	serves bool
 	// results counts the keys that only this pod has.
-	results facts.KeyResults
+	results duty.KeyResults
 	// items are about the pod itself, and so concern its pool too.
 	items []*checks.Item
 }
@@ -95,22 +95,22 @@ func (e *Evaluator) holderPart(h shares.Holding) podPart {
 		return part
 	}
 	id := resultsID{pool: h.Pool, pod: h.Pod.FullName(), uid: h.Pod.GetUid(), keys: len(h.Keys), remote: h.Remote}
-	r := e.resultsOfKeys(id, slices.Values(h.Keys), e.UserOf(h))
+	u := e.userOf(h)
+	r := e.resultsOfKeys(id, slices.Values(h.Keys), u)
 	part.OnDuty = r.OnDuty()
-	pause := e.pauseOf(h)
-	r = r.PausedBy(pause)
+	r = r.PausedBy(u.Pause)
 	own := e.healthFromResults(r)
 	switch {
-	case pause != nil:
-		own = e.pausedHealth(pause)
+	case u.Pause != nil:
+		own = e.pausedHealth(u.Pause)
 	case part.Shared:
-		own = e.sharingPodHealth(h.PoolPod, own)
+		own = e.sharingPodHealth(h.PoolPod, own, e.IsRecent(u.Since))
 	case h.Allocation.GetCode() != "":
 		own.Reason += " The pod is terminating."
 	}
 	row := grid.HolderOf(part.ObjectHealth)
 	if part.Shared {
-		row = epochs.Holder{Pool: part.pool}
+		row = duty.Holder{Pool: part.pool}
 	}
 	// The signing history of a shared key does not say which pod asked for the signature.
 	if !part.Shared || own.State == wire.HealthStateWorking {
@@ -125,17 +125,15 @@ func (e *Evaluator) holderPart(h shares.Holding) podPart {
 	return part
 }
 
-// pauseOf returns the pause that covers all keys of a pod, or nil. It returns nil for a pod with
-// keystores, which signs locally and so cannot be paused.
-func (e *Evaluator) pauseOf(h shares.Holding) *fsmpb.Pause {
-	if !h.Remote || !e.HasPauses {
-		return nil
+func (e *Evaluator) userOf(h shares.Holding) *duty.User {
+	if h.PoolPod != nil {
+		return e.UserOfPoolPod(h.PoolPod)
 	}
-	return e.View.FirstPause(fsm.TargetsOfPod(h.Pod, e.View.PoolName(h.Pool)))
+	return e.UserOfAllocation(h.Allocation)
 }
 
 // itemsAffectingPod returns the items about the pod's pool or the cluster that concern the pod too.
-func (e *Evaluator) itemsAffectingPod(h shares.Holding, r facts.KeyResults, own wire.Health) []*checks.Item {
+func (e *Evaluator) itemsAffectingPod(h shares.Holding, r duty.KeyResults, own wire.Health) []*checks.Item {
 	pool := e.View.PoolName(h.Pool)
 	var kinds []*checks.Kind
 	if r.OnDuty() > 0 {
@@ -156,7 +154,7 @@ func (e *Evaluator) itemsAffectingPod(h shares.Holding, r facts.KeyResults, own 
 	}
 	for _, it := range e.items.InPool[pool] {
 		_, isManyKeys := it.Scope.KeysOfPool()
-		if it.Reason == checks.ReasonPause && isManyKeys && r.Count[facts.OutcomePaused] > 0 {
+		if it.Reason == checks.ReasonPause && isManyKeys && r.Count[duty.OutcomePaused] > 0 {
 			items = append(items, it)
 		}
 	}
@@ -166,7 +164,7 @@ func (e *Evaluator) itemsAffectingPod(h shares.Holding, r facts.KeyResults, own 
 // sharingPodHealth judges a pod of a shared pool by its own work, because the signatures of other
 // pods with the same keys would make it look healthy. A new leader has not collected results of
 // pods yet, so the pod's replicated state is checked first.
-func (e *Evaluator) sharingPodHealth(m *fsmpb.PoolPod, ofKeys wire.Health) wire.Health {
+func (e *Evaluator) sharingPodHealth(m *fsmpb.PoolPod, ofKeys wire.Health, isNew bool) wire.Health {
 	pool := e.View.PoolName(m.GetPool())
 	changed := httpserver.Time(m.GetSinceWallMs())
 	works := m.GetWork() == fsmpb.PoolPod_WORK_WORKING
@@ -174,7 +172,6 @@ func (e *Evaluator) sharingPodHealth(m *fsmpb.PoolPod, ofKeys wire.Health) wire.
 		works = works || (c.Pool == pool && c.Working[m.GetPod().GetUid()])
 	}
 	record := cmp.Or(e.ResultsOf(e.View, pool, m), &shares.Results{})
-	isNew := e.IsRecent(facts.LaterOf(changed, e.LastPaused.LastPauseOf(fsm.TargetsOfPod(m.GetPod(), pool)...)))
 	switch {
 	case e.StateLags && (e.IsStarting || e.items.Outage() == nil):
 		return wire.Health{State: wire.HealthStateUnknown, Reason: notCaughtUp}
@@ -219,7 +216,7 @@ func podObjects(parts []podPart) (list []grid.Object) {
 		}
 		keys := chosen.Keys + part.Keys
 		onDuty := chosen.OnDuty + part.OnDuty
-		signed := facts.LaterOf(chosen.LastSigned, part.LastSigned)
+		signed := duty.LaterOf(chosen.LastSigned, part.LastSigned)
 		if part.takesPrecedenceOver(&chosen) {
 			chosen = part
 		}

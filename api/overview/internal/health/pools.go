@@ -3,7 +3,8 @@ package health
 import (
 	"slices"
 
-	"github.com/keysteward/keysteward/api/overview/facts"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/overview/internal/grid"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
@@ -41,23 +42,23 @@ func (e *Evaluator) poolHealth(name string, parts []podPart) grid.Object {
 	pool := e.View.Pool(name)
 	o := wire.ObjectHealth{Kind: wire.ObjectKindPool, Name: name, Shared: pool.GetSettings().GetCopies() > 0}
 	judged := grid.Object{}
-	var r facts.KeyResults
+	var r duty.KeyResults
 	if o.Shared {
-		u, pause := e.SharedPoolUser(pool)
+		u := e.UserOfPool(pool)
 		r = e.resultsOfKeys(resultsID{pool: pool.GetId()}, e.View.SharedKeys(pool.GetId()), u)
 		judged.OnDuty = r.OnDuty()
 		o.LastSigned = e.signedAt(r.LastSigned, e.sources.Epochs.RowAttestedAt(grid.HolderOf(o)))
-		r = r.PausedBy(pause)
+		r = r.PausedBy(u.Pause)
 	}
 	items := slices.Concat(e.items.OfPool[name], e.items.InPool[name],
-		e.pauseItemsOf(facts.PoolTargets(name)))
+		e.pauseItemsOf(duty.PoolTargets(name)))
 	for i := range parts {
 		r = r.Plus(parts[i].results)
 		items = append(items, parts[i].items...)
-		o.LastSigned = facts.LaterOf(o.LastSigned, parts[i].LastSigned)
+		o.LastSigned = duty.LaterOf(o.LastSigned, parts[i].LastSigned)
 	}
 	own := e.healthFromResults(r)
-	if pause := e.View.FirstPause(facts.PoolTargets(name)); pause != nil && r.Keys() == 0 {
+	if pause := e.View.FirstPause(duty.PoolTargets(name)); pause != nil && r.Keys() == 0 {
 		own = e.pausedHealth(pause)
 	}
 	o.Keys = r.Keys()

@@ -3,54 +3,55 @@ package health
 import (
 	"fmt"
 
-	"github.com/keysteward/keysteward/api/overview/facts"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/format"
 )
 
 // healthFromResults returns the health that the results alone imply.
-func (e *Evaluator) healthFromResults(r facts.KeyResults) wire.Health {
+func (e *Evaluator) healthFromResults(r duty.KeyResults) wire.Health {
 	n := r.Count
-	unknown := n[facts.OutcomeNeverSigned] + n[facts.OutcomeUnseen]
+	unknown := n[duty.OutcomeNeverSigned] + n[duty.OutcomeUnseen]
 	switch {
 	case r.Keys() == 0:
 		return wire.Health{State: wire.HealthStateIdle, Reason: "It has no keys in use."}
-	case n[facts.OutcomePaused] > 0 && n[facts.OutcomePaused]+n[facts.OutcomeExited] == r.Keys():
+	case n[duty.OutcomePaused] > 0 && n[duty.OutcomePaused]+n[duty.OutcomeExited] == r.Keys():
 		return e.pausedHealth(r.Pause)
-	case n[facts.OutcomeMissing] > 0 && n[facts.OutcomeAttesting]+n[facts.OutcomeUnseen] == 0:
+	case n[duty.OutcomeMissing] > 0 && n[duty.OutcomeAttesting]+n[duty.OutcomeUnseen] == 0:
 		return wire.Health{
 			State: wire.HealthStateFailing, Since: r.LastMiss,
-			Reason: outcomeSentence(r, facts.OutcomeMissing),
+			Reason: outcomeSentence(r, duty.OutcomeMissing),
 		}
-	case n[facts.OutcomeMissing] > 0:
+	case n[duty.OutcomeMissing] > 0:
 		return wire.Health{
 			State: wire.HealthStateDegraded, Since: r.FirstMiss,
-			Reason: outcomeSentence(r, facts.OutcomeMissing),
+			Reason: outcomeSentence(r, duty.OutcomeMissing),
 		}
-	case n[facts.OutcomePaused] > 0:
+	case n[duty.OutcomePaused] > 0:
 		return wire.Health{
 			State:  wire.HealthStateDegraded,
 			Since:  e.pausedHealth(r.Pause).Since,
-			Reason: outcomeSentence(r, facts.OutcomePaused),
+			Reason: outcomeSentence(r, duty.OutcomePaused),
 		}
 	case unknown > 0:
 		return wire.Health{State: wire.HealthStateUnknown, Reason: e.whyUnknown(r)}
-	case n[facts.OutcomeAttesting] > 0:
+	case n[duty.OutcomeAttesting] > 0:
 		return wire.Health{
 			State:  wire.HealthStateWorking,
-			Reason: outcomeSentence(r, facts.OutcomeAttesting) + e.missingChainText(),
+			Reason: outcomeSentence(r, duty.OutcomeAttesting) + e.missingChainText(),
 		}
 	case e.At.Before(e.Genesis):
 		return wire.Health{
 			State:  wire.HealthStateWaiting,
 			Reason: "The chain starts at " + format.Time(e.Genesis) + ".",
 		}
-	case n[facts.OutcomeStarting] > 0:
-		return wire.Health{State: wire.HealthStateWaiting, Reason: outcomeSentence(r, facts.OutcomeStarting)}
-	case n[facts.OutcomeNotActive] > 0:
-		return wire.Health{State: wire.HealthStateWaiting, Reason: outcomeSentence(r, facts.OutcomeNotActive)}
+	case n[duty.OutcomeStarting] > 0:
+		return wire.Health{State: wire.HealthStateWaiting, Reason: outcomeSentence(r, duty.OutcomeStarting)}
+	case n[duty.OutcomeNotActive] > 0:
+		return wire.Health{State: wire.HealthStateWaiting, Reason: outcomeSentence(r, duty.OutcomeNotActive)}
 	}
-	return wire.Health{State: wire.HealthStateIdle, Reason: outcomeSentence(r, facts.OutcomeExited)}
+	return wire.Health{State: wire.HealthStateIdle, Reason: outcomeSentence(r, duty.OutcomeExited)}
 }
 
 // missingChainText returns a sentence if the cluster should see duties on the chain, but does not.
@@ -63,33 +64,33 @@ func (e *Evaluator) missingChainText() string {
 
 const notCaughtUp = "This node has not caught up with the leader."
 
-func (e *Evaluator) whyUnknown(r facts.KeyResults) string {
+func (e *Evaluator) whyUnknown(r duty.KeyResults) string {
 	switch {
-	case r.Count[facts.OutcomeUnseen] == 0:
-		return outcomeSentence(r, facts.OutcomeNeverSigned) +
+	case r.Count[duty.OutcomeUnseen] == 0:
+		return outcomeSentence(r, duty.OutcomeNeverSigned) +
 			" The cluster cannot read duties from the chain, so it cannot detect missed duties."
 	case e.StateLags:
 		return notCaughtUp
 	case e.ReadsChain():
-		return outcomeSentence(r, facts.OutcomeUnseen) + " The cluster does not see what is signed with keystores."
+		return outcomeSentence(r, duty.OutcomeUnseen) + " The cluster does not see what is signed with keystores."
 	}
-	return outcomeSentence(r, facts.OutcomeUnseen) +
+	return outcomeSentence(r, duty.OutcomeUnseen) +
 		" The cluster sees what is signed with keystores only through a beacon node."
 }
 
 // outcomePhrases has the singular and the plural for each outcome.
-var outcomePhrases = [facts.NumOutcomes][2]string{
-	facts.OutcomeAttesting:   {"attests", "attest"},
-	facts.OutcomeMissing:     {"misses duties", "miss duties"},
-	facts.OutcomePaused:      {"is paused", "are paused"},
-	facts.OutcomeNeverSigned: {"has never attested", "have never attested"},
-	facts.OutcomeUnseen:      {"has no known results", "have no known results"},
-	facts.OutcomeStarting:    {"has not attested yet", "have not attested yet"},
-	facts.OutcomeNotActive:   {"waits for activation", "wait for activation"},
-	facts.OutcomeExited:      {"has exited", "have exited"},
+var outcomePhrases = [duty.NumOutcomes][2]string{
+	duty.OutcomeAttesting:   {"attests", "attest"},
+	duty.OutcomeMissing:     {"misses duties", "miss duties"},
+	duty.OutcomePaused:      {"is paused", "are paused"},
+	duty.OutcomeNeverSigned: {"has never attested", "have never attested"},
+	duty.OutcomeUnseen:      {"has no known results", "have no known results"},
+	duty.OutcomeStarting:    {"has not attested yet", "have not attested yet"},
+	duty.OutcomeNotActive:   {"waits for activation", "wait for activation"},
+	duty.OutcomeExited:      {"has exited", "have exited"},
 }
 
-func outcomeSentence(r facts.KeyResults, o facts.KeyOutcome) string {
+func outcomeSentence(r duty.KeyResults, o duty.Outcome) string {
 	n := r.Count[o]
 	switch {
 	case r.Keys() == 1:

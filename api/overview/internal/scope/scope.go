@@ -8,10 +8,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/format"
 )
 
@@ -86,7 +87,7 @@ func PodInPool(namespace, name, pool string) Scope {
 
 // Holder is a pod with keys of one pool, or the pool if h names no pod. A caller with the whole
 // pool sees it even after the pod has left.
-func Holder(h watcher.Holder) Scope {
+func Holder(h duty.Holder) Scope {
 	if h.Pod == "" {
 		return Pool(h.Pool)
 	}

@@ -5,11 +5,12 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/overview/facts/factstest"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 )
 
 func TestScopeDecidesWhoSeesAnItem(t *testing.T) {
@@ -25,8 +26,8 @@ func TestScopeDecidesWhoSeesAnItem(t *testing.T) {
 		"project":         {Role: access.RoleViewer, Projects: []string{"p"}},
 	}
 	key := c.View().Key(c.View().Allocation("ns", "files").GetKeys()[0])
-	files := watcher.Holder{Pool: "default", Namespace: "ns", Pod: "files"}
-	left := watcher.Holder{Pool: "default", Namespace: "team", Pod: "left"}
+	files := duty.Holder{Pool: "default", Namespace: "ns", Pod: "files"}
+	left := duty.Holder{Pool: "default", Namespace: "team", Pod: "left"}
 	for name, tc := range map[string]struct {
 		scope  Scope
 		seenBy []string

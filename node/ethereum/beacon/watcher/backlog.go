@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/keystate"
 )
@@ -13,9 +15,6 @@ const (
 	// inclusionEpochs is the number of epochs from the start of an epoch until its attestations can
 	// no longer be included.
 	inclusionEpochs = 2
-	// maxBacklog is the maximum number of past epochs that the watcher reads after an outage. That
-	// is one day on mainnet.
-	maxBacklog = 225
 	// maxAttempts is how many times the watcher tries to read an epoch before it continues without
 	// the missing data.
 	maxAttempts = 3
@@ -25,7 +24,7 @@ const (
 // head. It reads them one at a time, so that few blocks are in memory however long the outage was.
 func (w *Watcher) catchUp(ctx context.Context, c *beaconapi.Client, s keystate.Session, head beaconapi.Header) error {
 	present := head.Slot / w.clock.PerEpoch
-	w.next = max(w.next, max(present, maxBacklog)-maxBacklog)
+	w.next = max(w.next, max(present, duty.MaxBacklog)-duty.MaxBacklog)
 	for w.next+inclusionEpochs+1 < present {
 		h, exists, err := w.firstBlockOf(ctx, c, w.next+inclusionEpochs)
 		if err == nil && exists {

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
@@ -15,14 +17,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-const (
-	// clockMargin allows for clock skew, in slots: the timestamp of a proof of termination can lag
-	// a validator client's clock.
-	clockMargin = 2
-	// findingsPerCommand is the maximum number of keys that one Raft command reports as active or
-	// inactive.
-	findingsPerCommand = 1000
-)
+// findingsPerCommand is the maximum number of keys that one Raft command reports as active or
+// inactive.
+const findingsPerCommand = 1000
 
 type findings = []*fsmpb.ObserveActivity_Finding
 
@@ -44,7 +41,7 @@ func (w *Watcher) firstEpochOfOutsideActivity(view *fsm.View, k *fsmpb.Key) uint
 func firstEpochAfterProof(view *fsm.View, k *fsmpb.Key, clock beaconapi.Clock) uint64 {
 	restore := view.Meta().GetRestore()
 	since := time.UnixMilli(max(k.GetProvenWallMs(), restore.GetWallMs(), restore.GetConfirmedWallMs()))
-	return (clock.SlotAt(since)+clockMargin)/clock.PerEpoch + 1
+	return (clock.SlotAt(since)+duty.ClockMargin)/clock.PerEpoch + 1
 }
 
 // pauseKeysActiveElsewhere pauses the keys that signed outside the cluster in an epoch, however

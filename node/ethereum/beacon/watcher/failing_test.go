@@ -1,71 +1,18 @@
 package watcher
 
 import (
-	"math"
-	"math/rand/v2"
-	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-func TestFalseAlarmsAreRarerThanWeekly(t *testing.T) {
-	t.Parallel()
-	for _, keysPerPod := range []int{1, 2, 8, 400, chanceKeys} {
-		t.Run(strconv.Itoa(keysPerPod), func(t *testing.T) {
-			t.Parallel()
-			const weeks = 20
-			twice, failing := countChanceAlarms(keysPerPod, weeks*7*225)
-			t.Logf("in a week: %.1f times two misses in a row, %.2f alarms", twice/weeks, failing/weeks)
-			require.InDelta(t, 20, twice/weeks/7, 2, "two misses in a row, in a day")
-			require.Less(t, failing/weeks, 1.0, "alarms in a week")
-		})
-	}
-}
-
-const chanceKeys = 10_000
-
-// countChanceAlarms loses 0.3 % of all attestations at random. It counts how often a key has missed
-// two epochs in a row, and how often a pod has failing keys.
-func countChanceAlarms(keysPerPod int, epochs uint64) (twice, failing float64) {
-	random := rand.New(rand.NewPCG(1, 2))
-	untilNextLoss := func() int { return int(random.ExpFloat64() / -math.Log(1-0.003)) }
-	duties := make([]KeyDuties, chanceKeys)
-	keys := make([]*fsmpb.Key, chanceKeys)
-	for i := range keys {
-		keys[i] = &fsmpb.Key{Pubkey: keyAt(uint64(i)), ValidatorIndex: uint64(i)}
-	}
-	tally := &epochTally{epochRecord: &epochRecord{epochVotes: &epochVotes{}}, earlier: &Summary{}}
-	pod := &podTally{}
-	for tally.epoch = 2; tally.epoch < epochs; tally.epoch++ {
-		for i := untilNextLoss(); i < chanceKeys; {
-			pod.Group = Group{Holder: Holder{Pod: "p"}, Why: WhyLate}
-			pod.misses = pod.misses[:0]
-			for end := i - i%keysPerPod + keysPerPod; i < end; i += 1 + untilNextLoss() {
-				d := tally.carryOver(duties[i], 0)
-				d.Why = WhyLate
-				tally.continueStreak(&d, duties[i], 0)
-				duties[i] = d
-				pod.misses = append(pod.misses, miss{key: keys[i], epochs: d.blamedInRow, isFrequent: d.missesOften()})
-				if d.MissedInRow > 1 {
-					twice++
-				}
-			}
-			pod.unexcused = int64(len(pod.misses))
-			pod.Attested = int64(keysPerPod) - pod.unexcused
-			tally.findFailing(pod)
-			failing += float64(min(1, pod.Failing))
-		}
-	}
-	return twice, failing
-}
-
 // failingIn runs until an epoch has been judged, and returns the worst pod.
-func (w *watched) failingIn(epoch uint64) Group {
+func (w *watched) failingIn(epoch uint64) duty.Group {
 	w.until(epoch + 2)
 	require.Equal(w.t, epoch, w.watcher.Summary().Epoch)
 	return w.watcher.Summary().Pods[0]
@@ -122,7 +69,7 @@ func TestNewLeadersNeitherDelayNorRedateADeadKey(t *testing.T) {
 		if epoch >= 18 {
 			require.WithinDuration(t, w.watcher.clock.StartOf(16), pod.Missing.Since, 0)
 		}
-		w.changeLeader(w.watcher.Summary(), Span{})
+		w.changeLeader(w.watcher.Summary(), duty.Span{})
 	}
 }
 
@@ -130,7 +77,7 @@ func TestRestartWithoutASummaryFindsADeadKeyAtOnce(t *testing.T) {
 	t.Parallel()
 	w := newDying(t, "files", 8, 1)
 	w.failingIn(20)
-	w.changeLeader(nil, Span{})
+	w.changeLeader(nil, duty.Span{})
 	w.nextSlot()
 	require.EqualValues(t, 1, w.failingIn(20).Failing)
 }
@@ -156,34 +103,13 @@ func TestKeyThatMissesOftenFailsAtTwoMissesInARow(t *testing.T) {
 	}
 }
 
-func TestFrequentMissesCountOnlyForTheCurrentPod(t *testing.T) {
-	t.Parallel()
-	tally := &epochTally{epochRecord: &epochRecord{epochVotes: &epochVotes{}}, earlier: &Summary{}}
-	missOften := func(why string) (d KeyDuties) {
-		for range frequentMisses {
-			tally.epoch++
-			before := d
-			d = tally.carryOver(before, 0)
-			d.Why = why
-			tally.continueStreak(&d, before, 0)
-		}
-		return d
-	}
-	for why, counts := range map[string]bool{WhyLate: true, WhyPaused: false, WhyUnassigned: false} {
-		d := missOften(why)
-		require.Equal(t, counts, d.missesOften(), why)
-	}
-	withNewPod := tally.carryOver(missOften(WhyLate), 1)
-	require.False(t, withNewPod.missesOften())
-}
-
 func TestFaultFromAnOlderLeaderHasNoStart(t *testing.T) {
 	t.Parallel()
 	w := newDying(t, "files", 8, 1)
 	w.failingIn(20)
 	ofOlder := w.watcher.Summary()
 	ofOlder.Pods[0].Missing = nil
-	w.changeLeader(ofOlder, Span{})
+	w.changeLeader(ofOlder, duty.Span{})
 	for epoch := uint64(21); epoch < 24; epoch++ {
 		pod := w.failingIn(epoch)
 		require.EqualValues(t, 1, pod.Failing)
@@ -193,6 +119,7 @@ func TestFaultFromAnOlderLeaderHasNoStart(t *testing.T) {
 
 func TestTruncatedListOfMissesClearsNoKey(t *testing.T) {
 	t.Parallel()
+	const maxMissingKeys = 64
 	missing := newDying(t, "files", maxMissingKeys+2, maxMissingKeys+1).failingIn(17).Missing
 	last, known := missing.Find(maxMissingKeys - 1)
 	require.True(t, known && last.IsFailing)

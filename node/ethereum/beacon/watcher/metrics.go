@@ -5,6 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/keysteward/keysteward/fsm"
@@ -39,7 +41,7 @@ type dutyMetrics struct {
 	view   func() *fsm.View
 	newest func() *Summary
 	// lastUsed has the holders that have series. pods counts those that are single pods.
-	lastUsed map[Holder]time.Time
+	lastUsed map[duty.Holder]time.Time
 	pods     int
 }
 
@@ -68,7 +70,7 @@ func newDutyMetrics(registry prometheus.Registerer) (*dutyMetrics, error) {
 			Name:      "chain_duties_epoch",
 			Help:      "Last epoch whose duties were read from the beacon chain.",
 		}, nil),
-		lastUsed: make(map[Holder]time.Time),
+		lastUsed: make(map[duty.Holder]time.Time),
 	}
 	return m, errors.Join(registry.Register(m), registry.Register(m.epoch))
 }
@@ -100,13 +102,13 @@ func (m *dutyMetrics) refresh(now time.Time) *Summary {
 	}
 	view := m.view()
 	for pool := range view.Pools() {
-		m.use(Holder{Pool: pool.GetName()}, now)
+		m.use(duty.Holder{Pool: pool.GetName()}, now)
 	}
 	for a := range view.Allocations() {
 		pool := view.PoolName(a.GetPool())
-		m.use(Holder{Pool: pool}, now)
+		m.use(duty.Holder{Pool: pool}, now)
 		if a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD {
-			m.use(Holder{Pool: pool, Namespace: a.GetPod().GetNamespace(), Pod: a.GetPod().GetName()}, now)
+			m.use(duty.Holder{Pool: pool, Namespace: a.GetPod().GetNamespace(), Pod: a.GetPod().GetName()}, now)
 		}
 	}
 	for h, used := range m.lastUsed {
@@ -118,12 +120,12 @@ func (m *dutyMetrics) refresh(now time.Time) *Summary {
 }
 
 // use returns the holder whose series count the duties of h, and creates them if they are missing.
-func (m *dutyMetrics) use(h Holder, now time.Time) Holder {
+func (m *dutyMetrics) use(h duty.Holder, now time.Time) duty.Holder {
 	if _, exists := m.lastUsed[h]; !exists && h.Namespace != "" && m.pods >= maxMetricPods {
-		h = Holder{Pool: h.Pool, Pod: others}
+		h = duty.Holder{Pool: h.Pool, Pod: others}
 	}
 	if _, exists := m.lastUsed[h]; !exists {
-		m.add(h, Counts{})
+		m.add(h, duty.Counts{})
 		if h.Namespace != "" {
 			m.pods++
 		}
@@ -132,9 +134,9 @@ func (m *dutyMetrics) use(h Holder, now time.Time) Holder {
 	return h
 }
 
-func (m *dutyMetrics) forget(h Holder) {
+func (m *dutyMetrics) forget(h duty.Holder) {
 	delete(m.lastUsed, h)
-	for _, s := range seriesOf(Counts{}) {
+	for _, s := range seriesOf(duty.Counts{}) {
 		m.duties.DeleteLabelValues(h.Pool, h.Namespace, h.Pod, s.duty, s.result)
 	}
 	if h.Namespace != "" {
@@ -151,7 +153,7 @@ type dutySeries struct {
 	count        int64
 }
 
-func seriesOf(n Counts) []dutySeries {
+func seriesOf(n duty.Counts) []dutySeries {
 	return []dutySeries{
 		{"attestation", "done", n.Attested},
 		{"attestation", "missed", n.MissedAttestations},
@@ -163,16 +165,16 @@ func seriesOf(n Counts) []dutySeries {
 }
 
 // count adds the duties of an epoch to the metrics.
-func (m *dutyMetrics) count(pods []Group, now time.Time) {
+func (m *dutyMetrics) count(pods []duty.Group, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, p := range pods {
-		m.use(Holder{Pool: p.Pool}, now)
+		m.use(duty.Holder{Pool: p.Pool}, now)
 		m.add(m.use(p.Holder, now), p.Counts)
 	}
 }
 
-func (m *dutyMetrics) add(h Holder, n Counts) {
+func (m *dutyMetrics) add(h duty.Holder, n duty.Counts) {
 	for _, s := range seriesOf(n) {
 		m.duties.WithLabelValues(h.Pool, h.Namespace, h.Pod, s.duty, s.result).Add(float64(s.count))
 	}

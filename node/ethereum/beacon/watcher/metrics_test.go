@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
@@ -36,9 +38,12 @@ func TestFollowerHasTheSeriesOfDutiesBeforeItLeads(t *testing.T) {
 	series := func() int { return testutil.CollectAndCount(m, "keysteward_chain_duties_total") / perHolder }
 	require.Equal(t, 1, series())
 
-	var pods []Group
+	var pods []duty.Group
 	for i := range maxMetricPods + 2 {
-		pods = append(pods, Group{Holder: Holder{"main", "ns", strconv.Itoa(i)}, Counts: Counts{Attested: 1}})
+		pods = append(
+			pods,
+			duty.Group{Holder: duty.Holder{"main", "ns", strconv.Itoa(i)}, Counts: duty.Counts{Attested: 1}},
+		)
 	}
 	m.count(pods, time.Now())
 	require.Equal(t, 1+maxMetricPods+1, series())
@@ -53,7 +58,7 @@ func TestFollowerExportsTheDutiesOfTheDay(t *testing.T) {
 	hour := func(ago time.Duration) Hour {
 		return Hour{
 			Start:  time.Now().Add(-ago).Truncate(time.Hour),
-			Counts: Counts{Attested: 10, MissedAttestations: 612, Proposed: 1},
+			Counts: duty.Counts{Attested: 10, MissedAttestations: 612, Proposed: 1},
 			Pools:  map[string]PoolHour{"main": {Done: 8, Missed: 612}},
 		}
 	}

@@ -4,9 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -20,31 +18,10 @@ const (
 	paymentUnknown
 )
 
-// owedFees says who must get the fees of a block.
+// owedFees is the result of [duty.Review.FeeRecipients].
 type owedFees struct {
-	// accepted has the pool's fee recipient in the block's slot, followed by all that the key
-	// had from [SettlingEpochs] before that slot to its end. It is empty if any address is
-	// acceptable.
-	accepted []beaconapi.Address
-	// uncertain is true if the pool may have had yet another address.
+	accepted  []beaconapi.Address
 	uncertain bool
-}
-
-func (c *dutyContext) owedFeesOf(k *fsmpb.Key, slot uint64) (fees owedFees) {
-	at := c.clock.TimeOf(slot)
-	// A block is built during its slot, so an address that was set within the slot is acceptable
-	// too.
-	settling := Span{at.Add(-c.settlingTime()), at.Add(c.clock.Slot)}
-	for _, t := range slices.Concat([]time.Time{at, settling.From}, c.past.changesDuring(c.view, k, settling)) {
-		owed, known := c.past.recipientAt(c.view, k, t)
-		if owed != nil {
-			fees.accepted = append(fees.accepted, *owed)
-		} else if known {
-			return owedFees{}
-		}
-		fees.uncertain = fees.uncertain || !known
-	}
-	return fees
 }
 
 // paymentVerdict says whether a block has paid the fees that it owes.

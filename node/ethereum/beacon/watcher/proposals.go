@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 )
@@ -24,7 +26,7 @@ type Streak struct {
 const recoveryBlocks = 5
 
 // IsFaultOfPod reports whether a failed proposal counts against the validator clients of its pool.
-func (p Proposal) IsFaultOfPod() bool { return !isExcused(p.Why) && p.Why != WhyUnassigned }
+func (p Proposal) IsFaultOfPod() bool { return !duty.IsExcuse(p.Why) && p.Why != duty.WhyUnassigned }
 
 // proposalTally has the proposals of one epoch, by their result. A mispaid proposal is also in
 // succeeded.
@@ -34,34 +36,35 @@ type proposalTally struct {
 
 func (t *epochTally) addProposals(ctx context.Context, c *beaconapi.Client, keys map[uint64]*fsmpb.Key) {
 	for _, b := range t.blocks {
-		if k := keys[b.Proposer]; k != nil && !t.wasInImportQuarantine(k, b.Slot) {
+		if k := keys[b.Proposer]; k != nil && t.IsOurs(k, b.Slot) {
 			t.addBlock(ctx, c, k, b)
 		}
 	}
 	for _, d := range t.missedBlocks {
 		slot := uint64(d.Slot)
-		if k := keys[uint64(d.Index)]; k != nil && !t.wasInImportQuarantine(k, slot) {
-			pod := t.count(k, slot, Counts{MissedProposals: 1})
-			missed := t.w.proposal(k, pod.Holder, slot)
-			missed.Why = t.whyNoBlock(k, slot)
+		if k := keys[uint64(d.Index)]; k != nil && t.IsOurs(k, slot) {
+			holder := t.Count(k, slot, duty.Counts{MissedProposals: 1})
+			missed := t.w.proposal(k, holder, slot)
+			missed.Why = t.WhyNoBlock(k, slot)
 			t.missed = append(t.missed, missed)
 		}
 	}
 }
 
 func (t *epochTally) addBlock(ctx context.Context, c *beaconapi.Client, k *fsmpb.Key, b *beaconapi.Block) {
-	pod := t.count(k, b.Slot, Counts{Proposed: 1})
-	p := t.w.proposal(k, pod.Holder, b.Slot)
+	holder := t.Count(k, b.Slot, duty.Counts{Proposed: 1})
+	p := t.w.proposal(k, holder, b.Slot)
 	if t.w.chain.lostPayload(b) {
-		t.count(k, b.Slot, Counts{LostPayloads: 1})
+		t.Count(k, b.Slot, duty.Counts{LostPayloads: 1})
 		if b.Bid.Builder != beaconapi.SelfBuilt {
-			p.Why = WhyBuilder
+			p.Why = duty.WhyBuilder
 		}
 		t.withoutPayload = append(t.withoutPayload, p)
 		return
 	}
 	t.succeeded = append(t.succeeded, p)
-	owed := t.owedFeesOf(k, b.Slot)
+	var owed owedFees
+	owed.accepted, owed.uncertain = t.FeeRecipients(k, b.Slot)
 	v := t.w.paymentOf(ctx, c, b, owed)
 	if v.result == paidAsOwed && t.w.chain.mayBeUnpaid(b, t.committees) {
 		v.result = paymentUnknown
@@ -69,9 +72,9 @@ func (t *epochTally) addBlock(ctx context.Context, c *beaconapi.Client, k *fsmpb
 	switch v.result {
 	case paidAsOwed:
 	case paymentUnknown:
-		t.count(k, b.Slot, Counts{PaymentUnknown: 1})
+		t.Count(k, b.Slot, duty.Counts{PaymentUnknown: 1})
 	case paidElsewhere:
-		t.count(k, b.Slot, Counts{PaidElsewhere: 1})
+		t.Count(k, b.Slot, duty.Counts{PaidElsewhere: 1})
 		p.PaidTo = v.paidTo.String()
 		if v.paidBy != nil {
 			p.PaidBy = v.paidBy.String()

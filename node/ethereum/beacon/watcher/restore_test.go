@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -27,7 +29,7 @@ func (w *watched) backUp() (restore func()) {
 			RestoreId: "r", Sha256: sum[:], Index: at, ClusterId: "c", Force: true,
 		}))
 		w.Begin()
-		w.changeLeader(w.watcher.Summary(), Span{})
+		w.changeLeader(w.watcher.Summary(), duty.Span{})
 	}
 }
 

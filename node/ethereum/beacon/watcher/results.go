@@ -3,6 +3,8 @@ package watcher
 import (
 	"slices"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
@@ -66,34 +68,17 @@ func (v *epochVotes) voteOf(index uint64) results.Vote {
 	return results.Right
 }
 
-func (t *epochTally) addVote(k *fsmpb.Key, slot uint64, pod *podTally) {
+func (t *epochTally) addVote(k *fsmpb.Key, slot uint64, h duty.Holder) {
 	if !t.isConclusive[slot] {
 		return
 	}
 	vote := t.voteOf(k.GetValidatorIndex())
-	pod.votes.Add(vote)
+	t.AddVote(h, vote)
 	if k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED {
 		pool := fsm.PoolID(k)
-		t.shared.Votes[pool] = append(t.shared.Votes[pool],
+		t.sharedVotes[pool] = append(t.sharedVotes[pool],
 			results.KeyVote{Key: (*validator.PublicKey)(k.GetPubkey()), Vote: vote})
 	}
-}
-
-// evaluateVotes continues the streaks of wrong votes, and marks the pods and pools whose streak is
-// long enough to count as a fault.
-func (t *epochTally) evaluateVotes() {
-	streaks := make(map[Holder]results.VoteStreak)
-	for holder, pod := range t.pods {
-		streak := t.w.wrongVotes[holder]
-		streak.AddEpoch(pod.votes)
-		if streak.Epochs > 0 {
-			streaks[holder] = streak
-		}
-		if streak.IsFault() {
-			pod.WrongVotes = streak
-		}
-	}
-	t.w.wrongVotes = streaks
 }
 
 // hadChainWideLosses reports whether the other validators lost several blocks of the epoch too,
@@ -122,7 +107,7 @@ func (t *epochTally) outcomes(ours map[uint64]*fsmpb.Key) (list []results.Propos
 		switch {
 		case slices.Contains(t.succeeded, p):
 			outcome = results.Landed
-		case !p.IsFaultOfPod(), p.Why == WhyBuilder:
+		case !p.IsFaultOfPod(), p.Why == duty.WhyBuilder:
 			outcome = results.Excused
 		case chainWideLosses, reorged:
 			outcome = results.Doubtful

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
@@ -16,7 +18,7 @@ func (w *watched) backToGenesis() {
 	w.waiting = 0
 	w.proposers = map[uint64]uint64{0: 0}
 	w.produce()
-	w.changeLeader(nil, Span{})
+	w.changeLeader(nil, duty.Span{})
 }
 
 func TestRestoreWithoutBlocksNamesTheNextStep(t *testing.T) {

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm"
@@ -78,18 +80,23 @@ func watchedOn(t testing.TB, keys uint64, node *beacontest.Node, chain *simChain
 	var err error
 	w.watcher, err = New(cfg, time.Unix(0, 0), time.Second, w.perEpoch)
 	require.NoError(t, err)
+	ledger := duty.NewLedger(duty.Clock{Genesis: time.Unix(0, 0), Epoch: w.watcher.clock.Epoch()})
+	w.Observe = func(entry []byte, results []fsm.Result, before, after *fsm.View) {
+		ledger.Observe(entry, results, before, after)
+		ledger.Drain(w.now)
+	}
+	w.watcher.AddTo(ledger)
 	t.Cleanup(w.watcher.end)
-	w.watcher.begin(&Summary{Epoch: 9}, Span{}, w.now())
+	w.watcher.begin(&Summary{Epoch: 9}, duty.Span{}, w.now())
 	return w
 }
 
 func (w *watched) now() time.Time { return time.Unix(int64(w.slot), 0) }
 
 // changeLeader begins a session without anything that the former leader knew, but its summary.
-func (w *watched) changeLeader(earlier *Summary, withoutLeader Span) {
+func (w *watched) changeLeader(earlier *Summary, withoutLeader duty.Span) {
 	w.watcher.end()
 	w.watcher.summary.Store(nil)
-	w.watcher.unsigned.byEpoch = nil
 	w.leaderless = false
 	w.watcher.begin(earlier, withoutLeader, w.now())
 }
@@ -142,9 +149,6 @@ func (w *watched) nextSlot() {
 	if w.leaderless {
 		return
 	}
-	if w.slot%w.perEpoch == 0 {
-		w.watcher.unsigned.note(w.View(), w.slot/w.perEpoch-1)
-	}
 	if w.signs != nil && w.slot%w.perEpoch == 1 {
 		w.sign()
 	}
@@ -185,7 +189,7 @@ func (w *watched) paused() (indexes []uint64) {
 }
 
 // total returns the totals of the day, and the number of epochs in them.
-func (w *watched) total() (sum Counts, epochs int) {
+func (w *watched) total() (sum duty.Counts, epochs int) {
 	for _, h := range w.watcher.Summary().Hours {
 		sum = sum.Plus(h.Counts)
 		epochs += h.Epochs

@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
@@ -54,9 +56,11 @@ type Watcher struct {
 	queuePositions atomic.Pointer[queuePositions]
 	// keys has the duties by validator index. Both keys and sinceRestore are nil while this node is
 	// not the leader.
-	keys         atomic.Pointer[map[uint64]KeyDuties]
+	keys         atomic.Pointer[map[uint64]duty.KeyDuties]
 	sinceRestore atomic.Pointer[restoreEvidence]
-	unsigned     unsignedNotes
+	// ledger is nil unless [Watcher.AddTo] was called.
+	ledger *duty.Ledger
+	past   *duty.Past
 	// outlookTried is true once this node has tried to read the outlook.
 	outlookTried atomic.Bool
 	// record is set by [Watcher.SendResultsTo], and may be nil.
@@ -72,6 +76,8 @@ type sessionState struct {
 	// verifiedEpoch.
 	verifiedNode  *beaconapi.Client
 	verifiedEpoch uint64
+	// lastHead is the slot of the head that a beacon node reported last.
+	lastHead uint64
 	// ownKeys has the keys by validator index, as they were in the epoch ownKeysEpoch.
 	ownKeys      map[uint64]*fsmpb.Key
 	ownKeysEpoch uint64
@@ -91,9 +97,8 @@ type sessionState struct {
 	lastInactiveEpoch map[proofID]uint64
 	// slashed has the keys whose slashing is in a block, but not yet in the state.
 	slashed []*fsmpb.Key
-	past    auditHistory
 	// wrongVotes has the pods and pools whose latest votes were mostly wrong.
-	wrongVotes map[Holder]results.VoteStreak
+	wrongVotes map[duty.Holder]results.VoteStreak
 }
 
 // New returns a Watcher for a chain with the given genesis time and slot timing. An error either
@@ -107,32 +112,30 @@ func New(cfg beaconapi.Config, genesis time.Time, slot time.Duration, slotsPerEp
 		nodes: n,
 		clock: beaconapi.Clock{Genesis: genesis, Slot: slot, PerEpoch: slotsPerEpoch},
 		log:   n.Config.Logger,
+		past:  new(duty.Past),
 	}
 	w.outlookNodes = &beaconapi.Nodes{Config: n.Config, Clients: n.Clients}
 	w.metrics, err = newDutyMetrics(n.Config.Metrics)
 	return w, err
 }
 
+// AddTo makes the watcher use the node's record of duties, which knows what was signed. It must not
+// be called while [Watcher.Run] runs.
+func (w *Watcher) AddTo(ledger *duty.Ledger) { w.ledger, w.past = ledger, ledger.Past() }
+
+// minOutage is the shortest gap between Raft log entries that counts as an outage. Shorter gaps are
+// harmless: a working leader writes an entry every 5 seconds, and a signing request survives a
+// leader change.
+const minOutage = 8 * time.Second
+
 // Run follows the chain until ctx ends, and then returns nil. The argument earlier is a previous
 // leader's summary of duties, which Run continues. It may be nil. The argument withoutLeader is the
 // period without a leader that preceded this leadership session, or zero if that is unknown.
-func (w *Watcher) Run(ctx context.Context, s keystate.Session, earlier *Summary, withoutLeader Span) error {
+func (w *Watcher) Run(ctx context.Context, s keystate.Session, earlier *Summary, withoutLeader duty.Span) error {
 	w.begin(earlier, withoutLeader, time.Now())
 	defer w.end()
-	// At the end of each epoch, record the validators for which the remote signer has signed no
-	// attestation. That cannot be found out later, so it runs in its own goroutine, where a slow
-	// beacon node cannot delay it.
 	var background sync.WaitGroup
 	defer background.Wait()
-	background.Go(func() {
-		for {
-			epoch := w.clock.EpochAt(time.Now())
-			if sleep.For(ctx, time.Until(w.clock.StartOf(epoch+1))) != nil {
-				return
-			}
-			w.unsigned.note(s.View(), epoch)
-		}
-	})
 	background.Go(func() { w.watchOutlook(ctx, s) })
 	for {
 		w.step(ctx, s, time.Now())
@@ -148,7 +151,7 @@ func (w *Watcher) Run(ctx context.Context, s keystate.Session, earlier *Summary,
 	}
 }
 
-func (w *Watcher) begin(earlier *Summary, withoutLeader Span, now time.Time) {
+func (w *Watcher) begin(earlier *Summary, withoutLeader duty.Span, now time.Time) {
 	w.sessionState = sessionState{chain: newChainWindow(w.clock.PerEpoch)}
 	if own := w.Summary(); earlier != nil && (own == nil || earlier.IsNewerThan(own)) {
 		w.summary.Store(earlier)
@@ -160,7 +163,7 @@ func (w *Watcher) begin(earlier *Summary, withoutLeader Span, now time.Time) {
 	}
 	// A key counts as failing only after several misses in a row. So start by repeating the last
 	// epoch that was evaluated or, without a summary, enough epochs to find a dead key again.
-	const readBack = inclusionEpochs + chanceEpochs
+	const readBack = inclusionEpochs + duty.ChanceEpochs
 	w.next = max(w.clock.EpochAt(stopped), readBack) - readBack
 	if s := w.Summary(); s != nil && s.Epoch > 0 {
 		w.countedEpoch = s.Epoch
@@ -182,7 +185,11 @@ func (w *Watcher) step(ctx context.Context, s keystate.Session, now time.Time) {
 	slot := w.clock.SlotAt(now)
 	reached := false
 	var heads []uint64
-	err := w.nodes.Try(ctx, func(c *beaconapi.Client) error {
+	try := w.nodes.Try
+	if w.verifiedNode == w.nodes.Current() && w.lastHead+beaconapi.MaxLag >= slot {
+		try = w.nodes.TryCurrentFirst // No other node can be far ahead.
+	}
+	err := try(ctx, func(c *beaconapi.Client) error {
 		if err := w.verifyNode(ctx, c, slot/w.clock.PerEpoch); err != nil {
 			return err
 		}
@@ -190,6 +197,7 @@ func (w *Watcher) step(ctx context.Context, s keystate.Session, now time.Time) {
 		head, err := headOf(ctx, c)
 		if err == nil {
 			heads = append(heads, head.Slot)
+			w.lastHead = head.Slot
 			err = w.checkRecent(c, head, slot)
 		}
 		if err != nil {
@@ -298,7 +306,7 @@ func (w *Watcher) cacheEpochDuties(ctx context.Context, c *beaconapi.Client, vie
 		var upcoming []Proposal
 		for _, d := range slices.Concat(present, next) {
 			if k := view.Key(w.ownKeys[uint64(d.Index)].GetPubkey()); k != nil && len(upcoming) < maxProposals {
-				upcoming = append(upcoming, w.proposal(k, HolderOf(view, k), uint64(d.Slot)))
+				upcoming = append(upcoming, w.proposal(k, duty.HolderOf(view, k), uint64(d.Slot)))
 			}
 		}
 		w.cachedEpoch = epoch
@@ -344,7 +352,7 @@ func (w *Watcher) update(change func(*Summary)) {
 func (w *Watcher) Summary() *Summary { return w.summary.Load() }
 
 // Key returns the duties of a validator since this node became the leader.
-func (w *Watcher) Key(index uint64) (d KeyDuties, known bool) {
+func (w *Watcher) Key(index uint64) (d duty.KeyDuties, known bool) {
 	if keys := w.keys.Load(); keys != nil {
 		d, known = (*keys)[index]
 	}
@@ -355,6 +363,16 @@ func (w *Watcher) Key(index uint64) (d KeyDuties, known bool) {
 		}
 	}
 	return d, known
+}
+
+// Recent returns a validator's latest results, as far as this node has read them as the leader. A
+// nil Watcher has none.
+func (w *Watcher) Recent(index uint64) duty.RecentDuties {
+	if w == nil {
+		return duty.RecentDuties{}
+	}
+	d, _ := w.Key(index)
+	return d.Recent
 }
 
 // keysByValidatorIndex returns the keys that have a validator, by validator index. It omits retired

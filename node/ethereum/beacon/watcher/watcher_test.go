@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
@@ -58,21 +60,26 @@ func TestDutiesByPodWithReasons(t *testing.T) {
 	for i := range s.Pods {
 		s.Pods[i].Missing = nil
 	}
-	require.Equal(t, []Group{
+	require.Equal(t, []duty.Group{
 		{
-			Holder:  Holder{"default", "ns", "files"},
-			Counts:  Counts{MissedAttestations: 4, MissedProposals: 1, SyncMessages: 12},
+			Holder:  duty.Holder{"default", "ns", "files"},
+			Counts:  duty.Counts{MissedAttestations: 4, MissedProposals: 1, SyncMessages: 12},
 			Failing: 4,
 		},
 		{
-			Holder:  Holder{"default", "ns", "remote"},
-			Counts:  Counts{Attested: 1, MissedAttestations: 3, SyncMessages: 6, MissedSyncMessages: 6},
+			Holder:  duty.Holder{"default", "ns", "remote"},
+			Counts:  duty.Counts{Attested: 1, MissedAttestations: 3, SyncMessages: 6, MissedSyncMessages: 6},
 			Failing: 1, // Being late twice can be chance.
-			Why:     WhyLate,
+			Why:     duty.WhyLate,
 		},
-		{Holder: Holder{Pool: "default"}, Counts: Counts{MissedAttestations: 1}, Failing: 1, Why: WhyUnassigned},
+		{
+			Holder:  duty.Holder{Pool: "default"},
+			Counts:  duty.Counts{MissedAttestations: 1},
+			Failing: 1,
+			Why:     duty.WhyUnassigned,
+		},
 	}, s.Pods)
-	for index, why := range []string{"", WhyLate, WhyNotSigned, WhyPaused} {
+	for index, why := range []string{"", duty.WhyLate, duty.WhyNotSigned, duty.WhyPaused} {
 		d, _ := w.watcher.Key(uint64(index))
 		require.Equal(t, why, d.Why, "key %d", index)
 	}
@@ -88,11 +95,11 @@ func TestDutiesByPodWithReasons(t *testing.T) {
 	require.EqualValues(t, 1, day.Proposed)
 	require.EqualValues(t, 1, day.MissedProposals)
 
-	w.changeLeader(s, Span{})
+	w.changeLeader(s, duty.Span{})
 	w.until(16)
 	next, _ := w.total()
 	require.Equal(t,
-		day.Plus(Counts{Attested: 1, MissedAttestations: 8, SyncMessages: 24, MissedSyncMessages: 8}), next,
+		day.Plus(duty.Counts{Attested: 1, MissedAttestations: 8, SyncMessages: 24, MissedSyncMessages: 8}), next,
 		"a new leader counts no epoch twice")
 	remote := w.watcher.Summary().Pods[1]
 	require.EqualValues(t, 2, remote.Failing, "the paused key does not fail")
@@ -130,7 +137,7 @@ func TestReorgReplacesTheDutiesOfDroppedBlocks(t *testing.T) {
 	w.onChain = func(epoch, i uint64) bool { return epoch != 15 || i != 1 }
 	w.reorg(61)
 	w.until(17)
-	require.Equal(t, Counts{Attested: 3, MissedAttestations: 1, MissedProposals: 1, SyncMessages: 12},
+	require.Equal(t, duty.Counts{Attested: 3, MissedAttestations: 1, MissedProposals: 1, SyncMessages: 12},
 		w.watcher.Summary().Pools[0].Counts)
 	require.Empty(t, w.paused())
 }
@@ -177,7 +184,7 @@ func TestEpochsThatNoBeaconNodeServesAreLeftOut(t *testing.T) {
 			w.until(41)
 			total, epochs := w.total()
 			require.EqualValues(t, 39, w.watcher.Summary().Epoch)
-			require.Equal(t, Counts{Attested: 4 * int64(epochs), SyncMessages: total.SyncMessages},
+			require.Equal(t, duty.Counts{Attested: 4 * int64(epochs), SyncMessages: total.SyncMessages},
 				total, "nothing counts as missed")
 			require.Less(t, epochs, 30)
 			require.Empty(t, w.watcher.Summary().Problem)
@@ -188,19 +195,19 @@ func TestEpochsThatNoBeaconNodeServesAreLeftOut(t *testing.T) {
 func TestMissedDutyHasTheReasonOfItsTime(t *testing.T) {
 	t.Parallel()
 	for why, interrupt := range map[string]func(*watched){
-		WhyNotSigned: func(w *watched) { w.until(17) },
-		WhyPaused: func(w *watched) {
+		duty.WhyNotSigned: func(w *watched) { w.until(17) },
+		duty.WhyPaused: func(w *watched) {
 			w.pause(fsm.AllTarget())
 			w.until(17)
 			w.resume(fsm.AllTarget())
 		},
-		WhyOutage: func(w *watched) { // All nodes restart, so no summary is left.
+		duty.WhyOutage: func(w *watched) { // All nodes restart, so no summary is left.
 			from := w.now()
 			w.leaderless = true
 			w.until(17)
-			w.changeLeader(nil, Span{from, w.now()})
+			w.changeLeader(nil, duty.Span{from, w.now()})
 		},
-		WhyRestore: func(w *watched) {
+		duty.WhyRestore: func(w *watched) {
 			w.restore()
 			w.signs = nil
 			w.until(16)
@@ -221,8 +228,8 @@ func TestMissedDutyHasTheReasonOfItsTime(t *testing.T) {
 			require.EqualValues(t, 16, s.Epoch)
 			require.EqualValues(t, 4, s.Pods[0].MissedAttestations)
 			require.Equal(t, why, s.Pods[0].Why)
-			require.Equal(t, why == WhyNotSigned, s.Pods[0].Failing > 0)
-			require.Equal(t, why == WhyNotSigned, s.Pools[0].Stopped)
+			require.Equal(t, why == duty.WhyNotSigned, s.Pods[0].Failing > 0)
+			require.Equal(t, why == duty.WhyNotSigned, s.Pools[0].Stopped)
 			total, _ := w.total()
 			require.EqualValues(t, 8, total.MissedAttestations)
 		})
@@ -246,7 +253,7 @@ func TestPauseOfListedKeysExcusesTheirDuties(t *testing.T) {
 	w.until(18)
 	pod := w.watcher.Summary().Pods[0]
 	require.EqualValues(t, 4, pod.MissedAttestations)
-	require.Equal(t, WhyPaused, pod.Why)
+	require.Equal(t, duty.WhyPaused, pod.Why)
 	require.Zero(t, pod.Failing)
 }
 
@@ -261,7 +268,7 @@ func TestPoolOfFourKeysIsStoppedAfterOneEpoch(t *testing.T) {
 		w.onChain = func(epoch, i uint64) bool { return epoch == 13 && i < uint64(keys) }
 		w.until(16)
 		require.Equal(t, stops, w.watcher.Summary().Pools[0].Stopped, "%d keys", keys)
-		w.changeLeader(w.watcher.Summary(), Span{})
+		w.changeLeader(w.watcher.Summary(), duty.Span{})
 		w.until(17)
 		require.Equal(t, stops, w.watcher.Summary().Pools[0].Stopped, "%d keys, under a new leader", keys)
 	}
@@ -277,7 +284,7 @@ func TestPoolThatNeverAttestsStopsAfterFourEpochs(t *testing.T) {
 	require.False(t, w.watcher.Summary().Pools[0].Stopped, "a doppelganger check can take the epochs 14 to 16")
 	w.until(19)
 	require.True(t, w.watcher.Summary().Pools[0].Stopped)
-	w.changeLeader(w.watcher.Summary(), Span{})
+	w.changeLeader(w.watcher.Summary(), duty.Span{})
 	w.onChain = func(epoch, _ uint64) bool { return epoch >= 21 }
 	w.until(22)
 	require.True(t, w.watcher.Summary().Pools[0].Stopped, "under a new leader")
@@ -381,7 +388,7 @@ func TestBlockFeeRecipientIsDetermined(t *testing.T) {
 			// The pool's address changes after the block, which therefore had to pay the former
 			// address.
 			w.movePool(&fsmpb.PoolSettings{FeeRecipient: keyAt(9)[28:]})
-			w.changeLeader(w.watcher.Summary(), Span{})
+			w.changeLeader(w.watcher.Summary(), duty.Span{})
 			w.until(14)
 			total, _ := w.total()
 			mispaid := w.watcher.Summary().Mispaid
@@ -421,9 +428,9 @@ func TestRunEndsWithItsContext(t *testing.T) {
 	w := newWatched(t, 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	outage := Span{time.Now().Add(-time.Minute), time.Now()}
+	outage := duty.Span{time.Now().Add(-time.Minute), time.Now()}
 	require.NoError(t, w.watcher.Run(ctx, w.Session(), &Summary{Epoch: 5}, outage))
-	require.Equal(t, []Span{outage}, w.watcher.Summary().Outages)
+	require.Equal(t, []duty.Span{outage}, w.watcher.Summary().Outages)
 }
 
 // BenchmarkWatchEpoch has 100,000 keys among a million validators. It includes the sending of the
@@ -449,8 +456,6 @@ func BenchmarkWatchEpoch(b *testing.B) {
 			w.produce()
 			if epoch := w.slot / w.perEpoch; w.slot%w.perEpoch == 0 {
 				w.node.Prepare(fmt.Sprint("/eth/v1/beacon/states/head/committees?epoch=", epoch))
-				b.StartTimer()
-				w.watcher.unsigned.note(w.View(), epoch-1)
 			}
 			b.StartTimer()
 			w.watcher.step(b.Context(), w.Session(), w.now())

@@ -1,4 +1,4 @@
-package epochs
+package duty
 
 import (
 	"fmt"
@@ -49,15 +49,18 @@ var stories = map[string]struct {
 			Pod: &fsmpb.Pod{Namespace: "default", Name: "a", Uid: "files"}, Keys: 4, PoolOnly: true,
 		}))
 	}, "..", ".."},
-	"a validator exits": {func(w *world) {
+	"a validator has exited": {func(w *world) {
+		w.status(0, "exited_unslashed")
+		w.queued[0] = true
+	}, "#>", ".>"},
+	"an exiting validator stops": {func(w *world) {
 		w.status(0, "active_exiting")
 		w.queued[0] = true
-	}, "#>", ".>"},
-	"an exit is submitted": {func(w *world) {
-		exit := &fsmpb.AllowExits_Exit{Pubkey: pubkey(0), Detail: "test", Submit: true}
-		w.Must(fsmpb.NewCommand(&fsmpb.AllowExits{Exits: []*fsmpb.AllowExits_Exit{exit}}))
+	}, ".>", ".>"},
+	"a validator stops after its exit was submitted": {func(w *world) {
+		w.submitExit(0)
 		w.queued[0] = true
-	}, "#>", ".>"},
+	}, ".>", ".>"},
 	"a key waits for its activation": {func(w *world) {
 		w.queued[4] = true
 		w.status(4, "pending_queued")
@@ -106,12 +109,12 @@ var stories = map[string]struct {
 	}, "...>", "..##"},
 	"this node restarts and replays its log": {func(w *world) {
 		w.run(2)
-		w.ledger = New(clock)
+		w.ledger = NewLedger(clock)
 		w.unread = slices.Clone(w.log)
 	}, "###>", "####"},
 	"this node restarts from a snapshot": {func(w *world) {
 		w.run(2)
-		w.ledger = New(clock)
+		w.ledger = NewLedger(clock)
 	}, "...>", "..##"},
 	"the leader's clock is ahead": {func(w *world) {
 		right := w.Clock
@@ -146,6 +149,21 @@ func TestWatermarkIsNeitherDoneNorMissed(t *testing.T) {
 	require.NotNil(t, w.View().SigningHistory(pubkey(0)).GetAttestation())
 	require.Empty(t, w.signedBy)
 	require.Equal(t, "...>", picture(w.row("a", 100)))
+}
+
+func TestPausedCellCountsTheKeysThatHadADuty(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 3)
+	for key, status := range []string{"active_ongoing", "active_ongoing", "pending_queued"} {
+		w.status(key, status)
+	}
+	w.start("a", "a", 3)
+	w.pause(fsm.PodTarget(w.pods["a"]))
+	w.run(4)
+	epoch := w.epoch() - 1
+	require.Equal(t, Cell{State: Paused, Expected: 2}, w.row("a", epoch)[0])
+	require.Equal(t, Cell{State: Paused, Expected: 1}, w.key(0, epoch)[0])
+	require.Equal(t, Cell{State: Paused}, w.key(2, epoch)[0])
 }
 
 func TestRepeatedBlockCountsOnce(t *testing.T) {

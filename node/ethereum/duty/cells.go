@@ -1,4 +1,4 @@
-package epochs
+package duty
 
 import (
 	"time"
@@ -36,8 +36,8 @@ type Cell struct {
 	Attested, Expected, Blocks int
 }
 
-// Judge returns the state of an epoch in which some keys had to attest.
-func Judge(attested, expected int) State {
+// StateOf returns the state of an epoch in which some keys had to attest.
+func StateOf(attested, expected int) State {
 	switch {
 	case expected == 0:
 		return Unknown
@@ -84,6 +84,20 @@ func (l *Ledger) Key(view *fsm.View, k *fsmpb.Key, first int64, now time.Time) [
 	return cells
 }
 
+// wasSigned reports whether an attestation of the key was signed for an epoch.
+func (l *Ledger) wasSigned(k *fsmpb.Key, epoch int64) (signed, isKnown bool) {
+	if l == nil {
+		return false, false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.hasRecordOf(k) || epoch <= l.current-Kept || epoch > l.current {
+		return false, false
+	}
+	signed = l.keys[k.GetOrdinal()].signed.has(epoch)
+	return signed, signed || (l.completeEpochs.has(epoch) && epoch >= l.keysFrom && epoch < l.current)
+}
+
 // hasRecordOf is also false if a restore has changed the keys, and the ledger has not seen it yet.
 func (l *Ledger) hasRecordOf(k *fsmpb.Key) bool {
 	if int(k.GetOrdinal()) >= len(l.keys) {
@@ -107,7 +121,7 @@ func (l *Ledger) RowAttestedAt(h Holder) time.Time {
 			last = max(last, r.counts[i].attestedAt)
 		}
 	}
-	return timeOrZero(last)
+	return wallTime(1000 * last)
 }
 
 // KeyAttestedAt is like [Ledger.RowAttestedAt] for one key.
@@ -120,14 +134,7 @@ func (l *Ledger) KeyAttestedAt(k *fsmpb.Key) time.Time {
 	if !l.hasRecordOf(k) {
 		return time.Time{}
 	}
-	return timeOrZero(l.keys[k.GetOrdinal()].attestedAt)
-}
-
-func timeOrZero(unix int64) time.Time {
-	if unix <= 0 {
-		return time.Time{}
-	}
-	return time.Unix(unix, 0).UTC()
+	return wallTime(1000 * l.keys[k.GetOrdinal()].attestedAt)
 }
 
 func (k *keyRecord) countsIn(epoch int64) counts {
@@ -135,6 +142,8 @@ func (k *keyRecord) countsIn(epoch int64) counts {
 	switch {
 	case k.signed.has(epoch):
 		c.signed = 1
+	case k.paused.has(epoch) && k.missed.has(epoch):
+		c.stopped, c.paused = 1, 1
 	case k.paused.has(epoch):
 		c.stopped = 1
 	case k.missed.has(epoch):
@@ -182,7 +191,7 @@ func (c counts) cell(isComplete bool) Cell {
 		return cell
 	}
 	cell.Expected = int(c.signed + c.missed + c.paused)
-	cell.State = Judge(cell.Attested, cell.Expected)
+	cell.State = StateOf(cell.Attested, cell.Expected)
 	isPaused := c.paused > 0 || (c.stopped > 0 && c.stopped == c.keys)
 	switch {
 	case isPaused && c.signed == 0 && c.missed == 0:

@@ -1,30 +1,17 @@
-package epochs
+package duty
 
 import (
 	"maps"
-	"strings"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-)
-
-// duty says whether a key has to attest through the remote signer.
-type duty uint8
-
-const (
-	// noDuty is for a key that waits for its activation, exits, or signs without the cluster.
-	noDuty duty = iota
-	// possibleDuty is for a key that seems to be active, but whose signing history does not prove
-	// it: the key has never attested, or its history is marked as unknown.
-	possibleDuty
-	knownDuty
 )
 
 // keyStatus is what the state says about a key at the boundary between two epochs.
 type keyStatus struct {
 	// row is nil unless a pod or a shared pool has the key at the remote signer.
 	row      *row
-	duty     duty
+	duty     Duty
 	isPaused bool
 	// countedAs is the field of the row's [counts] to which the key was added for the epoch that
 	// has just ended.
@@ -101,11 +88,12 @@ func (k *keyRecord) endEpoch(epoch int64, end keyStatus) {
 	isPaused := start.isPaused || end.isPaused
 	verdict := notCounted
 	switch {
-	case k.signed.has(epoch), end.duty == noDuty:
-	case start.duty != knownDuty, end.duty != knownDuty:
-		verdict = asUnsure
-	case isPaused:
+	case k.signed.has(epoch), end.duty < Likely:
+	case isPaused && start.duty >= Likely:
 		verdict = asPaused
+		k.missed |= bit(epoch)
+	case start.duty != Certain, end.duty != Certain:
+		verdict = asUnsure
 	default:
 		verdict = asMissed
 		k.missed |= bit(epoch)
@@ -160,9 +148,8 @@ func (l *Ledger) readKeyStatuses() []keyStatus {
 		}
 		l.key(k.GetOrdinal())
 		statuses = append(statuses, make([]keyStatus, len(l.keys)-len(statuses))...)
-		statuses[k.GetOrdinal()] = keyStatus{
-			row: p.row, duty: l.dutyOf(k), isPaused: p.isPaused || k.GetPaused(),
-		}
+		expected := Expect(situationOf(l.view, k, l.view.SigningHistory(k.GetPubkey())))
+		statuses[k.GetOrdinal()] = keyStatus{row: p.row, duty: expected.Duty, isPaused: p.isPaused || k.GetPaused()}
 	}
 	return append(statuses, make([]keyStatus, len(l.keys)-len(statuses))...)
 }
@@ -190,35 +177,10 @@ func (l *Ledger) placeOf(k *fsmpb.Key) keyPlace {
 	case pod == nil && k.GetState() != fsmpb.KeyState_KEY_STATE_SHARED:
 		return keyPlace{}
 	}
-	h := holderOf(l.view, k, pod)
+	h := rowOf(l.view, k, pod)
 	isPaused := l.view.FirstPause(fsm.TargetsOfPod(pod, h.Pool)) != nil
 	if h.Pod == "" {
-		isPaused = isPaused || allPodsPaused(l.view, fsm.PoolID(k))
+		isPaused = isPaused || pauseOfPool(l.view, fsm.PoolID(k)) != nil
 	}
 	return keyPlace{row: l.row(h), isPaused: isPaused}
-}
-
-func allPodsPaused(view *fsm.View, pool uint32) (paused bool) {
-	for m := range view.PoolPods(pool) {
-		paused = view.FirstPause(fsm.TargetsOfPod(m.GetPod(), view.PoolName(pool))) != nil
-		if !paused {
-			return false
-		}
-	}
-	return paused
-}
-
-func (l *Ledger) dutyOf(k *fsmpb.Key) duty {
-	if fsm.HasExitEpoch(k) || l.view.SubmittedExit(k.GetPubkey()) != nil {
-		return noDuty
-	}
-	h := l.view.SigningHistory(k.GetPubkey())
-	hasSigned := len(h.GetAttestation().GetSigningRoot()) > 0
-	switch {
-	case hasSigned && !h.GetUnknown():
-		return knownDuty
-	case hasSigned, strings.HasPrefix(k.GetValidatorStatus(), "active"):
-		return possibleDuty
-	}
-	return noDuty
 }

@@ -1,4 +1,4 @@
-package watcher
+package duty
 
 // RecentDuties has a validator's results in the 64 epochs up to Epoch. The lowest bit of each set
 // stands for Epoch. Members of different versions exchange it.
@@ -28,14 +28,4 @@ func (r RecentDuties) withEpoch(epoch uint64, c Counts) RecentDuties {
 		Proposed: add(r.Proposed, c.Proposed), MissedBlocks: add(r.MissedBlocks, c.MissedProposals),
 		LostPayloads: add(r.LostPayloads, c.LostPayloads),
 	}
-}
-
-// Recent returns a validator's latest results, as far as this node has read them as the leader. A
-// nil Watcher has none.
-func (w *Watcher) Recent(index uint64) RecentDuties {
-	if w == nil {
-		return RecentDuties{}
-	}
-	d, _ := w.Key(index)
-	return d.recent
 }

@@ -1,4 +1,4 @@
-package epochs
+package duty
 
 import (
 	"context"

@@ -1,20 +1,4 @@
-// Package epochs remembers what the remote signer has signed in the latest epochs.
-//
-// Every node applies the committed signing decisions, so every node can keep a [Ledger], and the
-// data survives a leader change. The ledger lives in memory beside the state machine, and reads the
-// log in its own goroutine (queue.go). Its clock is the timestamps in the log: an epoch ends when
-// the first entry of a later epoch arrives. So a replayed log gives the same result, and a node
-// that is cut off concludes nothing. At the end of each epoch, the ledger notes what the state
-// expects of each key (keystatus.go).
-//
-// These invariants hold:
-//
-//   - A key counts as signed only if a committed decision allowed a signature. A low watermark does
-//     not count as a signature.
-//   - A key counts as missed only if the ledger has read all entries of the epoch, and the key had
-//     to attest both at the start and at the end of the epoch.
-//   - Nothing that applies the log waits for the ledger.
-package epochs
+package duty
 
 import (
 	"sync"
@@ -46,16 +30,27 @@ func (c Clock) At(t time.Time) int64 {
 // Start returns when an epoch begins.
 func (c Clock) Start(epoch int64) time.Time { return c.Genesis.Add(time.Duration(epoch) * c.Epoch) }
 
-// Holder names a row of the ledger, which sums up a group of keys: the keys of a shared pool, or of
-// a pod with keys of its own.
-type Holder struct {
-	Pool, Namespace, Pod string
-}
-
-// Ledger is one node's memory of the latest epochs. A nil Ledger knows nothing.
+// Ledger remembers what the remote signer has signed in the latest epochs. It has a row for each
+// [Holder]. A nil Ledger knows nothing.
+//
+// Every node applies the committed signing decisions, so every node can keep a Ledger, and the data
+// survives a leader change. The ledger lives in memory beside the state machine, and reads the log
+// in its own goroutine (queue.go). Its clock is the timestamps in the log: an epoch ends when the
+// first entry of a later epoch arrives. So a replayed log gives the same result, and a node that is
+// cut off concludes nothing. At the end of each epoch, the ledger notes what is expected of each
+// key (epochend.go).
+//
+// These invariants hold:
+//
+//   - A key counts as signed only if a committed decision allowed a signature. A low watermark does
+//     not count as a signature.
+//   - A key counts as missed only if the ledger has read all entries of the epoch, and the key's
+//     duty was [Certain] both at the start and at the end of the epoch.
+//   - Nothing that applies the log waits for the ledger.
 type Ledger struct {
 	clock Clock
 	queue queue
+	past  Past
 
 	mu sync.Mutex
 	// view is the state after the last entry that was read, and logTime is that entry's time.
@@ -68,9 +63,10 @@ type Ledger struct {
 	// be added to it.
 	completeEpochs Set
 	completeFrom   int64
-	// keys is indexed by the keys' ordinals.
-	keys []keyRecord
-	rows map[Holder]*row
+	// keys is indexed by the keys' ordinals. It knows nothing of the epochs before keysFrom.
+	keys     []keyRecord
+	keysFrom int64
+	rows     map[Holder]*row
 	// nextEpochSignatures has the signatures for the epoch after current, for which the rings have
 	// no room yet.
 	nextEpochSignatures []signature
@@ -87,6 +83,7 @@ func (s Set) has(epoch int64) bool { return s&bit(epoch) != 0 }
 
 // keyRecord is what one key did in the latest epochs.
 type keyRecord struct {
+	// An epoch that is both missed and paused had a duty that the pause prevented.
 	signed, missed, paused, proposed Set
 	// nextBlock is the slot after the key's last block. It keeps a repeated decision from being
 	// counted twice.
@@ -124,9 +121,18 @@ type signature struct {
 	at      time.Time
 }
 
-// New returns an empty ledger.
-func New(clock Clock) *Ledger {
+// NewLedger returns an empty ledger.
+func NewLedger(clock Clock) *Ledger {
 	return &Ledger{clock: clock, rows: make(map[Holder]*row)}
+}
+
+// Past returns the follower of the audit log that all readers of this ledger share. A nil Ledger
+// returns a new one.
+func (l *Ledger) Past() *Past {
+	if l == nil {
+		return new(Past)
+	}
+	return &l.past
 }
 
 // read adds a log entry. The argument now limits the entry's time, because a leader whose clock is
@@ -175,6 +181,7 @@ func (l *Ledger) reset(view *fsm.View, epoch int64) {
 	l.completeEpochs = 0
 	l.completeFrom = epoch + 1
 	l.keys = nil
+	l.keysFrom = 0
 	l.nextEpochSignatures = nil
 	clear(l.rows)
 }
@@ -201,6 +208,7 @@ func (l *Ledger) setView(view *fsm.View) {
 	restored := old.GetRestore().GetNumber() != next.GetRestore().GetNumber()
 	if restored || old.GetClusterId() != next.GetClusterId() {
 		l.keys = nil
+		l.keysFrom = l.current + 1
 		l.nextEpochSignatures = nil
 		l.markIncompleteUntil(l.current)
 	}
@@ -227,12 +235,12 @@ func (l *Ledger) addFor(pod *fsmpb.Pod, k *fsmpb.Key, s signature) {
 		return // A restore later in the same log entry has removed the key.
 	}
 	s.ordinal = k.GetOrdinal()
-	s.by = holderOf(l.view, k, pod)
+	s.by = rowOf(l.view, k, pod)
 	l.add(s)
 }
 
-// holderOf returns the row for a pod that uses a key through the remote signer.
-func holderOf(view *fsm.View, k *fsmpb.Key, pod *fsmpb.Pod) Holder {
+// rowOf returns the row for a pod that uses a key through the remote signer.
+func rowOf(view *fsm.View, k *fsmpb.Key, pod *fsmpb.Pod) Holder {
 	h := Holder{Pool: view.PoolOf(k)}
 	isOwn := pod != nil && pod.GetUid() == k.GetHolder().GetUid()
 	if isOwn || view.PoolByID(fsm.PoolID(k)).GetSettings().GetCopies() == 0 {

@@ -1,18 +1,17 @@
-package facts
+package duty
 
 import (
 	"time"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 )
 
-// KeyOutcome is what is known about the attestations of one key.
-type KeyOutcome int
+// Outcome is what is known about the attestations of one key.
+type Outcome int
 
 // These are the outcomes.
 const (
-	OutcomeAttesting KeyOutcome = iota
+	OutcomeAttesting Outcome = iota
 	OutcomeMissing
 	OutcomePaused
 	// OutcomeNeverSigned and OutcomeUnseen both mean that the key's health is unknown.
@@ -69,12 +68,12 @@ func (r KeyResults) Plus(other KeyResults) KeyResults {
 
 // WithUnlisted adds the failing keys for which the group's list had no room, if r covers the whole
 // group. So far they count as unseen, or as attesting if they signed.
-func (r KeyResults) WithUnlisted(g watcher.Group) KeyResults {
+func (r KeyResults) WithUnlisted(g Group) KeyResults {
 	isPartial := g.Missing != nil && g.Missing.IsPartial && g.Attested > 0
 	if !isPartial || int64(r.Keys()) < g.Attested+g.MissedAttestations {
 		return r
 	}
-	for _, from := range []KeyOutcome{OutcomeUnseen, OutcomeAttesting} {
+	for _, from := range []Outcome{OutcomeUnseen, OutcomeAttesting} {
 		n := min(r.Count[from], max(0, int(g.Failing)-r.Count[OutcomeMissing]))
 		r.Count[from] -= n
 		r.Count[OutcomeMissing] += n
@@ -91,12 +90,4 @@ func (r KeyResults) PausedBy(p *fsmpb.Pause) KeyResults {
 	all := KeyResults{LastSigned: r.LastSigned, Pause: p}
 	all.Count[OutcomePaused] = r.Keys()
 	return all
-}
-
-// LaterOf returns the later of two times.
-func LaterOf(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
 }

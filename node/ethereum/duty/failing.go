@@ -1,4 +1,4 @@
-package watcher
+package duty
 
 import (
 	"cmp"
@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	// chanceEpochs is the number of missed epochs in a row that chance can explain. If the chain
+	// ChanceEpochs is the number of missed epochs in a row that chance can explain. If the chain
 	// loses 0.3 % of all attestations, one of 10,000 keys misses two in a row 20 times a day, and
 	// three in a row every 16 days.
-	chanceEpochs = 2
+	ChanceEpochs = 2
 	// frequentMisses is the number of misses in eight epochs that chance cannot explain.
 	frequentMisses = 4
 	// NamedKeys is the number of failing keys that are named by their public keys.
@@ -76,10 +76,10 @@ func isNotSigned(why string) bool { return why == WhyNotSigned || why == WhyUnas
 
 // carryOver returns a key's duties at the start of this epoch. The argument since is when the key
 // was assigned to its pod, which is not blamed for the misses of an earlier one.
-func (t *epochTally) carryOver(before KeyDuties, since int64) KeyDuties {
-	d := KeyDuties{Counts: before.Counts, Epoch: t.epoch, since: since, recent: before.recent}
+func (t *Tally) carryOver(before KeyDuties, since int64) KeyDuties {
+	d := KeyDuties{Counts: before.Counts, Epoch: t.Epoch, since: since, Recent: before.Recent}
 	if before.since == since {
-		d.unexcusedEpochs = before.unexcusedEpochs << (t.epoch - before.Epoch)
+		d.unexcusedEpochs = before.unexcusedEpochs << (t.Epoch - before.Epoch)
 	}
 	return d
 }
@@ -88,26 +88,26 @@ func (t *epochTally) carryOver(before KeyDuties, since int64) KeyDuties {
 func (d *KeyDuties) missesOften() bool { return bits.OnesCount8(d.unexcusedEpochs) >= frequentMisses }
 
 // continueStreak counts a miss in d. The argument before is what the key did in the previous epoch
-// that was read, and inSummary is its number of misses in a row by the last summary.
-func (t *epochTally) continueStreak(d *KeyDuties, before KeyDuties, inSummary int64) {
+// that was read, and inTotals is its number of misses in a row by the last totals.
+func (t *Tally) continueStreak(d *KeyDuties, before KeyDuties, inTotals int64) {
 	d.MissedInRow = 1
-	d.isStartKnown = t.earlier.Epoch > 0 && t.earlier.Epoch+1 >= t.epoch
+	d.isStartKnown = t.earlier.Epoch > 0 && t.earlier.Epoch+1 >= t.Epoch
 	switch {
-	case before.Epoch+1 == t.epoch && before.since == d.since && before.MissedInRow > 0:
+	case before.Epoch+1 == t.Epoch && before.since == d.since && before.MissedInRow > 0:
 		d.MissedInRow += before.MissedInRow
 		d.blamedInRow = before.blamedInRow
 		d.unexcusedMisses = before.unexcusedMisses
 		d.isStartKnown = before.isStartKnown
-	case t.earlier.Epoch == t.epoch && inSummary > 0: // A new leader repeats the last epoch.
-		d.MissedInRow = inSummary
-		d.blamedInRow = inSummary - 1
+	case t.earlier.Epoch == t.Epoch && inTotals > 0: // A new leader repeats the last epoch.
+		d.MissedInRow = inTotals
+		d.blamedInRow = inTotals - 1
 	}
 	d.blamedInRow++
 	d.unexcusedMisses++
-	if isExcused(d.Why) {
+	if IsExcuse(d.Why) {
 		d.blamedInRow = 0
 	}
-	if isExcused(d.Why) || d.Why == WhyUnassigned {
+	if IsExcuse(d.Why) || d.Why == WhyUnassigned {
 		d.unexcusedMisses = 0
 	} else {
 		d.unexcusedEpochs |= 1
@@ -120,17 +120,9 @@ func (t *epochTally) continueStreak(d *KeyDuties, before KeyDuties, inSummary in
 func (g Group) missesOf(index uint64) int64 {
 	k, known := g.Missing.Find(index)
 	if !known && g.Failing > 0 {
-		return chanceEpochs
+		return ChanceEpochs
 	}
 	return k.Epochs
-}
-
-// earlierGroup returns a holder's group in the last summary, or the zero value.
-func (t *epochTally) earlierGroup(h Holder) Group {
-	if i := slices.IndexFunc(t.earlier.Pods, func(g Group) bool { return g.Holder == h }); i >= 0 {
-		return t.earlier.Pods[i]
-	}
-	return Group{}
 }
 
 // missesToFail returns after how many misses in a row a key of the pod counts as failing. The more
@@ -144,16 +136,16 @@ func (p *podTally) missesToFail() int64 {
 	}
 	noneAttested := p.Attested == 0
 	switch {
-	case noneAttested && p.Pod != "" && (p.unexcused > missedDutyThreshold || p.Why == WhyNotSigned):
+	case noneAttested && p.Pod != "" && (p.unexcused > ChanceMisses || p.Why == WhyNotSigned):
 		return 1
-	case noneAttested && p.unexcused > 1, repeated > missedDutyThreshold:
-		return chanceEpochs
+	case noneAttested && p.unexcused > 1, repeated > ChanceMisses:
+		return ChanceEpochs
 	}
-	return chanceEpochs + 1
+	return ChanceEpochs + 1
 }
 
 // findFailing fills in the pod's fields Failing and Missing.
-func (t *epochTally) findFailing(p *podTally) {
+func (t *Tally) findFailing(p *podTally) {
 	slices.SortFunc(p.misses, func(a, b miss) int {
 		return cmp.Compare(a.key.GetValidatorIndex(), b.key.GetValidatorIndex())
 	})
@@ -189,15 +181,15 @@ func (t *epochTally) findFailing(p *podTally) {
 	p.Missing = found
 }
 
-// failingSince keeps the start of a fault that the last summary has reported, even an unknown
+// failingSince keeps the start of a fault that the last totals have reported, even an unknown
 // start, because this leader may have seen only the fault's last epochs.
-func (t *epochTally) failingSince(earlier Group, longest miss) time.Time {
+func (t *Tally) failingSince(earlier Group, longest miss) time.Time {
 	switch {
 	case longest.epochs == 0:
 	case earlier.Failing > 0 && longest.epochs > 1:
 		return cmp.Or(earlier.Missing, &Missing{}).Since
 	case longest.isStartKnown:
-		return t.clock.StartOf(t.epoch + 1 - uint64(longest.epochs)).UTC() //nolint:gosec // it is positive
+		return t.Clock.StartOf(t.Epoch + 1 - uint64(longest.epochs)).UTC() //nolint:gosec // it is positive
 	}
 	return time.Time{}
 }

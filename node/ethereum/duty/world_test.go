@@ -1,4 +1,4 @@
-package epochs
+package duty
 
 import (
 	"encoding/binary"
@@ -50,8 +50,14 @@ func number(key []byte) int { return int(binary.BigEndian.Uint64(key)) - 1 }
 
 func newWorld(t testing.TB, keys int) *world {
 	t.Helper()
+	return newWorldIn(t, 99, keys)
+}
+
+// newWorldIn imports the keys in the last slot of an epoch.
+func newWorldIn(t testing.TB, epoch uint64, keys int) *world {
+	t.Helper()
 	w := &world{
-		Cluster: statetest.NewCluster(t), t: t, slot: 100*slots - 1, ledger: New(clock),
+		Cluster: statetest.NewCluster(t), t: t, slot: (epoch+1)*slots - 1, ledger: NewLedger(clock),
 		pods: map[string]*fsmpb.Pod{}, dead: map[string]bool{}, queued: map[int]bool{},
 		signedBy: map[[2]int]string{},
 	}
