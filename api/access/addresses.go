@@ -3,8 +3,9 @@ package access
 import (
 	"slices"
 	"strings"
-	"sync"
 	"time"
+
+	"github.com/keysteward/keysteward/node/relay"
 
 	"github.com/keysteward/keysteward/node/failpoint"
 )
@@ -50,9 +51,11 @@ func IsOnlySubject(address string, subjects []string) bool {
 	return len(subjects) > 0 && !slices.ContainsFunc(subjects, isOther)
 }
 
-type addressTable struct {
-	mu   sync.Mutex
-	last Addresses
+// addressTable is keyed by the position of a time in [Addresses.times].
+type addressTable struct{ last relay.Table[int, struct{}] }
+
+func (a *Addresses) times() []*time.Time {
+	return []*time.Time{&a.Given, &a.AsSubject, &a.Lacking, &a.Unknown}
 }
 
 func (t *addressTable) record(u User, now time.Time) {
@@ -69,19 +72,19 @@ func (t *addressTable) record(u User, now time.Time) {
 }
 
 func (t *addressTable) add(a Addresses) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.last.Given = laterOf(t.last.Given, a.Given)
-	t.last.AsSubject = laterOf(t.last.AsSubject, a.AsSubject)
-	t.last.Lacking = laterOf(t.last.Lacking, a.Lacking)
-	t.last.Unknown = laterOf(t.last.Unknown, a.Unknown)
+	now := failpoint.Now()
+	for i, at := range a.times() {
+		t.last.Add(i, relay.Time(*at, AddressMemory), now)
+	}
 }
 
 // Addresses returns what this node has seen, and what the other members have reported.
-func (g *Gate) Addresses() Addresses {
-	g.addresses.mu.Lock()
-	defer g.addresses.mu.Unlock()
-	return g.addresses.last
+func (g *Gate) Addresses() (a Addresses) {
+	now := failpoint.Now()
+	for i, at := range a.times() {
+		*at = g.addresses.last.Get(i, now).At
+	}
+	return a
 }
 
 // NoteUserInfoAddresses records that the provider's UserInfo endpoint supplies addresses. This

@@ -117,7 +117,7 @@ func (g *Gate) allowanceWait(c Caller, urgency Urgency) time.Duration {
 	wait := g.limits.records.wait(name, urgency)
 	if wait > 0 {
 		now := time.Now()
-		g.slowed.add(SlowedCaller{
+		g.addSlowed(SlowedCaller{
 			Allowance: name, Name: c.Name, Method: c.Method, Credential: c.Credential, First: now, Last: now,
 		})
 	}

@@ -3,10 +3,10 @@ package access
 import (
 	"cmp"
 	"crypto/x509"
-	"maps"
 	"slices"
-	"sync"
 	"time"
+
+	"github.com/keysteward/keysteward/node/relay"
 )
 
 // RenewCertificate says how to replace a client certificate.
@@ -46,8 +46,7 @@ func (c CallerCertificate) needsExpiryWarning(now time.Time) bool {
 // callerCertificates stores the certificate that each caller has used last. A certificate cannot be
 // extended or revoked, so an expiry warning ends when the caller uses a new certificate.
 type callerCertificates struct {
-	mu   sync.Mutex
-	last map[certificateOwner]CallerCertificate
+	last relay.Table[certificateOwner, CallerCertificate]
 }
 
 type certificateOwner struct {
@@ -60,30 +59,17 @@ func (t *callerCertificates) recordUse(c *x509.Certificate, caller Caller, now t
 		return
 	}
 	use := CertificateUse{Name: caller.Name, Serial: caller.Credential, Expires: c.NotAfter, Last: now}
-	t.add(CallerCertificate{CertificateUse: use, Role: caller.Role, Issued: c.NotBefore})
+	t.add(CallerCertificate{CertificateUse: use, Role: caller.Role, Issued: c.NotBefore}, now)
 }
 
-func (t *callerCertificates) add(c CallerCertificate) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.last == nil {
-		t.last = make(map[certificateOwner]CallerCertificate)
-	}
-	owner := certificateOwner{c.Name, c.Role}
-	if !c.Last.Before(t.last[owner].Last) {
-		t.last[owner] = c
-	}
+func (t *callerCertificates) add(c CallerCertificate, now time.Time) {
+	t.last.Add(certificateOwner{c.Name, c.Role}, relay.Of(c, c.Last, c.lifetime()/inUseDivisor), now)
 }
 
 // inUse forgets the certificates that are no longer used, and returns the others, the most recently
 // used first.
 func (t *callerCertificates) inUse(now time.Time) []CallerCertificate {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	maps.DeleteFunc(t.last, func(_ certificateOwner, c CallerCertificate) bool {
-		return now.Sub(c.Last) >= c.lifetime()/inUseDivisor
-	})
-	return slices.SortedFunc(maps.Values(t.last), func(a, b CallerCertificate) int {
+	return slices.SortedFunc(slices.Values(t.last.Values(now)), func(a, b CallerCertificate) int {
 		return cmp.Or(b.Last.Compare(a.Last), cmp.Compare(a.Name, b.Name))
 	})
 }

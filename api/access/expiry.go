@@ -45,9 +45,8 @@ type ExpiringToken struct {
 // ExpiringTokens returns the tokens that need to be extended or revoked, in the order of their
 // expiry.
 func (g *Gate) ExpiringTokens(view *fsm.View, now time.Time) (list []ExpiringToken) {
-	uses := g.uses.all()
 	for t := range g.accessTokens(view) {
-		use := uses[t.caller.Credential]
+		use := g.uses.of(t.caller.Credential)
 		if t.expires.IsZero() || t.suspended || now.Before(t.warningStart()) || !t.isInUse(use, now) {
 			continue
 		}

@@ -112,8 +112,8 @@ func NewGate(cfg Config, state func() *fsm.View, registry prometheus.Registerer)
 		return nil, err
 	}
 	g := &Gate{
-		cfg: cfg, state: state, cookies: newCookies(cfg.SessionKey), logins: newLoginLimiter(), uses: newUseTable(),
-		attempts: newAttemptLog(), slowed: &slowedTable{callers: make(map[string]SlowedCaller)},
+		cfg: cfg, state: state, cookies: newCookies(cfg.SessionKey), logins: newLoginLimiter(), uses: &useTable{},
+		attempts: newAttemptLog(), slowed: &slowedTable{Limit: maxSlowed},
 		denied: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "keysteward_refused_callers_total",
 			Help: "Requests denied because of their caller or rate, by reason.",

@@ -2,10 +2,10 @@ package access
 
 import (
 	"cmp"
-	"maps"
 	"slices"
-	"sync"
 	"time"
+
+	"github.com/keysteward/keysteward/node/relay"
 )
 
 const (
@@ -42,46 +42,23 @@ func (s SlowedCaller) SpenderTokenID() string {
 }
 
 // slowedTable has the callers that any member has slowed, by their allowance.
-type slowedTable struct {
-	mu      sync.Mutex
-	callers map[string]SlowedCaller
-}
+type slowedTable = relay.Table[string, SlowedCaller]
 
-func (t *slowedTable) add(s SlowedCaller) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.forgetOld(time.Now())
-	old, exists := t.callers[s.Allowance]
-	switch {
-	case !exists && len(t.callers) >= maxSlowed:
-		return
-	case !exists:
-	case old.Last.After(s.Last):
-		return
-	case old.First.Before(s.First):
-		s.First = old.First
+// addSlowed keeps the earliest start that this member knows.
+func (g *Gate) addSlowed(s SlowedCaller) {
+	now := time.Now()
+	if known := g.slowed.Get(s.Allowance, now).Value; !known.First.IsZero() && known.First.Before(s.First) {
+		s.First = known.First
 	}
-	t.callers[s.Allowance] = s
-}
-
-func (t *slowedTable) forgetOld(now time.Time) {
-	maps.DeleteFunc(t.callers, func(_ string, s SlowedCaller) bool { return now.Sub(s.Last).Abs() > slowedNotice })
-}
-
-func (t *slowedTable) list(now time.Time) []SlowedCaller {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.forgetOld(now)
-	return slices.SortedFunc(maps.Values(t.callers), func(a, b SlowedCaller) int {
-		return cmp.Compare(a.Allowance, b.Allowance)
-	})
+	g.slowed.Add(s.Allowance, relay.Of(s, s.Last, slowedNotice), now)
 }
 
 // SlowedCallers returns the callers that had to wait for their allowance within the last hour.
 // Every member calls it regularly, which also keeps its count of the allowances current.
 func (g *Gate) SlowedCallers(now time.Time) []SlowedCaller {
 	g.limits.records.update()
-	list := g.slowed.list(now)
+	list := g.slowed.Values(now)
+	slices.SortFunc(list, func(a, b SlowedCaller) int { return cmp.Compare(a.Allowance, b.Allowance) })
 	for i, s := range list {
 		list[i].Spender = s.Caller()
 		if c := g.limits.records.topSpender(s.Allowance); c != nil {

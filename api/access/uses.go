@@ -2,11 +2,12 @@ package access
 
 import (
 	"crypto/x509"
-	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
+
+	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/relay"
 
 	"github.com/keysteward/keysteward/fsm"
 )
@@ -61,31 +62,21 @@ type CertificateUse struct {
 // every read would then cause a write. Instead the members pass the token records on to each other,
 // so the records are lost only if all members stop at once.
 type useTable struct {
-	mu           sync.Mutex
-	tokens       map[string]TokenUse
-	certificates map[string]CertificateUse
-	callers      callerCertificates
+	// tokens has the last use of each token, and byValidator its last use by a validator. Both are
+	// kept for as long as the token exists.
+	tokens, byValidator relay.Table[string, struct{}]
+	certificates        relay.Table[string, CertificateUse]
+	callers             callerCertificates
 }
 
-func newUseTable() *useTable {
-	return &useTable{tokens: make(map[string]TokenUse), certificates: make(map[string]CertificateUse)}
-}
-
-func (u *useTable) all() map[string]TokenUse {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return maps.Clone(u.tokens)
+func (u *useTable) of(id string) TokenUse {
+	now := time.Now()
+	return TokenUse{ID: id, Last: u.tokens.Get(id, now).At, ByValidator: u.byValidator.Get(id, now).At}
 }
 
 func (u *useTable) add(use TokenUse) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	known := u.tokens[use.ID]
-	u.tokens[use.ID] = TokenUse{
-		ID:          use.ID,
-		Last:        laterOf(use.Last, known.Last),
-		ByValidator: laterOf(use.ByValidator, known.ByValidator),
-	}
+	u.tokens.Add(use.ID, relay.Time(use.Last, relay.Forever), use.Last)
+	u.byValidator.Add(use.ID, relay.Time(use.ByValidator, relay.Forever), use.Last)
 }
 
 func laterOf(a, b time.Time) time.Time {
@@ -121,40 +112,36 @@ func (u *useTable) recordCertificate(c *x509.Certificate, caller Caller, rule Ru
 	if c.NotAfter.Sub(now) > c.NotAfter.Sub(c.NotBefore)/noticeDivisor {
 		return
 	}
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.certificates[caller.Credential] = CertificateUse{
-		Name: caller.Name, Serial: caller.Credential, Expires: c.NotAfter, Last: now,
-	}
+	use := CertificateUse{Name: caller.Name, Serial: caller.Credential, Expires: c.NotAfter, Last: now}
+	u.certificates.Add(use.Serial, relay.Of(use, now, maxValidatorRequestGap), now)
 }
 
 // LastUse returns when an access token was last sent to any member, as far as this node knows. It
 // returns the zero time if this node knows of no use.
-func (g *Gate) LastUse(id string) time.Time {
-	g.uses.mu.Lock()
-	defer g.uses.mu.Unlock()
-	return g.uses.tokens[id].Last
-}
+func (g *Gate) LastUse(id string) time.Time { return g.uses.of(id).Last }
 
 // Uses returns the used tokens, and the certificates that may need an expiry warning. This node
 // sends the list to the other members. As a side effect, Uses deletes the usage records of tokens
 // that no longer exist.
 func (g *Gate) Uses(view *fsm.View, now time.Time) Uses {
-	obsolete := g.uses.all()
+	exists := make(map[string]bool)
 	uses := Uses{Addresses: g.Addresses(), Slowed: g.SlowedCallers(now)}
 	var others []TokenUse
 	for t := range g.accessTokens(view) {
-		use, used := obsolete[t.caller.Credential]
-		delete(obsolete, t.caller.Credential)
-		switch {
-		case !used:
+		exists[t.caller.Credential] = true
+		switch use := g.uses.of(t.caller.Credential); {
+		case use.Last.IsZero():
 		case t.needsUseRecords(now) && t.isInUse(use, laterOf(now, t.warningStart())):
 			uses.Tokens = append(uses.Tokens, use)
 		default:
 			others = append(others, use)
 		}
 	}
-	uses.Certificates = g.uses.prune(obsolete, now)
+	// A token that is in use now can be newer than the view.
+	isObsolete := func(id string, use relay.Fact[struct{}]) bool { return !exists[id] && !use.At.After(now) }
+	g.uses.tokens.Forget(isObsolete)
+	g.uses.byValidator.Forget(isObsolete)
+	uses.Certificates = g.uses.certificates.Values(now)
 	slices.SortFunc(uses.Tokens, func(a, b TokenUse) int { return b.Last.Compare(a.Last) })
 	shared := min(len(uses.Tokens), maxSharedUses)
 	uses.OtherTokens = pageOfUses(append(others, uses.Tokens[shared:]...), now)
@@ -177,28 +164,15 @@ func pageOfUses(list []TokenUse, now time.Time) []TokenUse {
 	return pages[turn%int64(len(pages))]
 }
 
-// prune deletes the usage records of the tokens in the map obsolete, unless a token was used again
-// after the map was built. It also deletes the records of certificates that validators have stopped
-// sending. It returns the remaining certificate records.
-func (u *useTable) prune(obsolete map[string]TokenUse, now time.Time) []CertificateUse {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	maps.DeleteFunc(u.tokens, func(id string, use TokenUse) bool { return use.Last.Equal(obsolete[id].Last) })
-	maps.DeleteFunc(u.certificates, func(_ string, use CertificateUse) bool {
-		return now.Sub(use.Last) >= maxValidatorRequestGap
-	})
-	return slices.Collect(maps.Values(u.certificates))
-}
-
 // LearnUses adds the uses of tokens, sessions and callers' certificates that another member has
 // reported.
 func (g *Gate) LearnUses(uses Uses) {
 	g.addresses.add(uses.Addresses)
 	for _, s := range uses.Slowed {
-		g.slowed.add(s)
+		g.addSlowed(s)
 	}
 	for _, c := range uses.Callers {
-		g.uses.callers.add(c)
+		g.uses.callers.add(c, failpoint.Now())
 	}
 	for _, use := range slices.Concat(uses.Tokens, uses.OtherTokens) {
 		g.uses.add(use)

@@ -5,6 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+	"github.com/keysteward/keysteward/node/relay"
+
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -51,13 +54,17 @@ func (f *Facts) ClientNotes() (notes []signer.ClientNote) {
 // SeedUse returns the latest sign of another holder of the seed that any member has reported, or
 // nil. Former leaders count too, even if they are unreachable, because a new leader needs time to
 // find it again.
-func (f *Facts) SeedUse() (latest *deposits.SeedUse) {
-	for _, m := range f.Cluster.Members {
-		if use := f.Reports[m.ID].SeedUse; use != nil && (latest == nil || use.At.After(latest.At)) {
-			latest = use
+func (f *Facts) SeedUse() *deposits.SeedUse { return newestSeedUse(f.Reports, relay.Forever, f.At) }
+
+func newestSeedUse(reports map[string]MemberReport, lifetime time.Duration, now time.Time) *deposits.SeedUse {
+	var newest relay.Table[struct{}, *deposits.SeedUse]
+	for _, r := range reports {
+		if use := r.SeedUse; use != nil {
+			// A deposit in a pruned block has no time, and counts as very old.
+			newest.Add(struct{}{}, relay.Of(use, duty.LaterOf(use.At, time.Unix(0, 0)), lifetime), now)
 		}
 	}
-	return latest
+	return newest.Get(struct{}{}, now).Value
 }
 
 // IsSeedUseRecent reports whether [Facts.SeedUse] is from the last day.

@@ -83,12 +83,9 @@ func (r *Reports) ownReport() Report {
 	report.CannotDial = r.oneWay.members()
 	now := time.Now().UTC()
 	report.Runs = MergeRuns(r.All(), now)
-	for _, other := range r.All() {
-		use := other.SeedUse
-		isRecent := use != nil && now.Sub(use.At) <= pastEventRetention
-		if isRecent && (report.SeedUse == nil || use.At.After(report.SeedUse.At)) {
-			report.SeedUse = use
-		}
+	if use := newestSeedUse(r.All(), pastEventRetention, now); use != nil &&
+		(report.SeedUse == nil || use.At.After(report.SeedUse.At)) {
+		report.SeedUse = use
 	}
 	if report.Signer {
 		report.Runs = append(report.Runs, SignerRun{report.ID, r.started, now, report.Duties})

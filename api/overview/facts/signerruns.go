@@ -2,9 +2,10 @@ package facts
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
+
+	"github.com/keysteward/keysteward/node/relay"
 
 	"github.com/keysteward/keysteward/api/wire"
 )
@@ -32,16 +33,13 @@ func MergeRuns(reports map[string]MemberReport, now time.Time) []SignerRun {
 		member  string
 		started int64
 	}
-	latest := make(map[id]SignerRun)
+	var latest relay.Table[id, SignerRun]
 	for _, r := range reports {
 		for _, run := range r.Runs {
-			key := id{run.Member, run.Started.UnixNano()}
-			if now.Sub(run.At) < HoursOfDay*time.Hour && !run.At.Before(latest[key].At) {
-				latest[key] = run
-			}
+			latest.Add(id{run.Member, run.Started.UnixNano()}, relay.Of(run, run.At, HoursOfDay*time.Hour), now)
 		}
 	}
-	runs := slices.SortedFunc(maps.Values(latest), func(a, b SignerRun) int {
+	runs := slices.SortedFunc(slices.Values(latest.Values(now)), func(a, b SignerRun) int {
 		return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Member, b.Member))
 	})
 	return runs[max(0, len(runs)-maxRuns):]
