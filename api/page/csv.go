@@ -7,6 +7,7 @@ import (
 	"iter"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -80,16 +81,19 @@ func (v *viewRequest) csvKeys() iter.Seq2[*fsmpb.Key, string] {
 	}
 }
 
-// keysByPod iterates over the keys that the list by pod shows. Of waiting pods it takes only the
-// reserved keys, because the others are in use. A key that several pods share comes once, with the
-// first of them.
+// keysByPod iterates over the keys of the pods in the list by pod, including those that are
+// reserved for them. The filter "waiting" selects only the reserved keys, and the other states only
+// the rest. A key that several pods share comes once, with the first of them.
 func (s *search) keysByPod(pods []listedPod) iter.Seq2[*fsmpb.Key, string] {
 	return func(yield func(*fsmpb.Key, string) bool) {
 		seen := make(map[string]bool)
 		for _, p := range pods {
 			all := s.matchesPod(p)
 			pubkeys := p.holding.Keys
-			if s.stateFilter == "waiting" {
+			switch s.stateFilter {
+			case "":
+				pubkeys = slices.Concat(pubkeys, p.request.GetReserved())
+			case "waiting":
 				pubkeys = p.request.GetReserved()
 			}
 			for _, pubkey := range pubkeys {

@@ -7,11 +7,12 @@ import (
 )
 
 // Percentage returns how many of the attestations in the row's finished epochs were made, such as
-// "99.7 %", or "" if none was due. It rounds down, so that 100 % means that none was lost.
+// "99.7 %", or "" if none was due. It rounds down, so that 100 % means that none was lost, not even
+// to a pause.
 func (r EpochRow) Percentage() string {
 	var attested, expected int64
 	for _, c := range r.Cells {
-		if c.State == EpochStateDone || c.State == EpochStatePartly || c.State == EpochStateMissed {
+		if c.State != EpochStateUnknown && c.State != EpochStateRunning {
 			attested += int64(c.Attested)
 			expected += int64(max(c.Expected, c.Attested))
 		}

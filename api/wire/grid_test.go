@@ -11,7 +11,7 @@ func TestPercentageOfFinishedEpochsNeverRoundsUp(t *testing.T) {
 	t.Parallel()
 	uncounted := []EpochCell{
 		{State: EpochStateRunning, Attested: 1, Expected: 400},
-		{State: EpochStatePaused, Expected: 400},
+		{State: EpochStatePaused},
 		{State: EpochStateUnknown, Attested: 400, Expected: 400},
 	}
 	for want, cells := range map[string][]EpochCell{
@@ -20,6 +20,7 @@ func TestPercentageOfFinishedEpochsNeverRoundsUp(t *testing.T) {
 		"99.9 %": {{State: EpochStateDone, Attested: 99_999, Expected: 100_000}},
 		"12.5 %": {{State: EpochStatePartly, Attested: 2, Expected: 8}, {State: EpochStateMissed, Expected: 8}},
 		"0 %":    {{State: EpochStateMissed, Expected: 8}},
+		"20 %":   {{State: EpochStateDone, Attested: 2, Expected: 2}, {State: EpochStatePaused, Expected: 8}},
 	} {
 		require.Equal(t, want, EpochRow{Cells: append(cells, uncounted...)}.Percentage())
 	}

@@ -43,6 +43,7 @@ type Dialog struct {
 	// Back is the address of the view that shows the result.
 	Back string
 
+	// run is nil if there is nothing left to do. Text then says why, and there is no button.
 	run func(form url.Values) error
 	// outcome selects one of the [confirmations], and object is the name that this message shows.
 	// They start as the request's action and object, and run can change them.
@@ -115,6 +116,9 @@ func Open(name string, r Request) (*Dialog, error) {
 
 // Submit checks the form and makes the change.
 func (d *Dialog) Submit(form url.Values) error {
+	if d.run == nil {
+		return problem.New(problem.WrongState, "nothing was done")
+	}
 	if form.Get("seen") != d.Seen {
 		return problem.New(problem.WrongState,
 			"nothing was done, because the state changed while the dialog was open: review the dialog again")

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/internal/problem"
@@ -77,10 +78,40 @@ func pauseDialog(r Request) (*Dialog, error) {
 		Reason: true,
 		Back:   address.OfTarget(t),
 		run: func(form url.Values) error {
-			return r.Invoke(http.MethodPost, "/v1/signing/pause",
-				wire.PauseRequest{Targets: named, Reason: form.Get("reason")}, nil)
+			request := wire.PauseRequest{Targets: named, Reason: form.Get("reason")}
+			if err := r.Invoke(http.MethodPost, "/v1/signing/pause", request, nil); err != nil {
+				return err
+			}
+			return checkOwnPause(r, t, request.Reason)
 		},
 	}, nil
+}
+
+// checkOwnPause fails if an earlier pause of the target has stayed in place of the caller's.
+func checkOwnPause(r Request, t *fsmpb.PauseTarget, reason string) error {
+	var earlier *fsmpb.Pause
+	view := r.Node().View()
+	for p := range view.Pauses() {
+		// A caller who is limited to pools pauses a pod once for each of them.
+		isOfTarget := p.GetTarget().GetScope() == t.GetScope() && p.GetTarget().GetName() == t.GetName()
+		switch {
+		case !isOfTarget, !r.Caller.SeesPause(view, p.GetTarget()):
+		case p.GetBy() == r.Caller.Name && strings.Contains(p.GetReason(), reason):
+			return nil
+		case p.GetCause() == fsmpb.Pause_CAUSE_OPERATOR:
+			earlier = p
+		}
+	}
+	if earlier == nil {
+		return nil
+	}
+	return problem.New(
+		problem.WrongState,
+		"signing was already paused for %s, and that pause stays. %s gave this reason: %s",
+		targetTitle(t),
+		earlier.GetBy(),
+		earlier.GetReason(),
+	)
 }
 
 func unpauseDialog(r Request) (*Dialog, error) {
@@ -90,7 +121,11 @@ func unpauseDialog(r Request) (*Dialog, error) {
 	}
 	p := r.View.Pause(t)
 	if p == nil {
-		return nil, problem.New(problem.NotFound, "signing is not paused for %s", targetTitle(t))
+		return &Dialog{
+			Title: "Resume signing for " + targetTitle(t),
+			Text:  "There is no such pause. Someone else may have resumed signing already.",
+			Back:  address.OfTarget(t),
+		}, nil
 	}
 	d := &Dialog{
 		Title:  "Resume signing for " + targetTitle(t),

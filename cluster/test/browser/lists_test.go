@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/assert"
@@ -92,16 +94,9 @@ func TestListsFindWhatThePageShows(t *testing.T) {
 func TestOwnerOfAPoolSeesHerLimitsAndAPausedPod(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.Must(fsmpb.NewCommand(&fsmpb.PutPool{Name: "main", Settings: &fsmpb.PoolSettings{
-		Namespaces: []string{"core"}, External: true, WithdrawalAddress: make([]byte, 20), AmountGwei: 32e9,
-		Copies: 1, FeeRecipient: pubkey(0)[:20],
-	}}))
+	f.putSharedPool()
 	setPod := func(name string, state fsmpb.PoolPod_State) *fsmpb.Pod {
-		p := &fsmpb.Pod{Namespace: "core", Name: name, Uid: name}
-		f.Must(fsmpb.NewCommand(&fsmpb.SetPoolPod{
-			Pool: "main", Pod: &fsmpb.PoolPod{Pod: p, State: state, MaxKeys: 8, Work: fsmpb.PoolPod_WORK_FAILED},
-		}))
-		return p
+		return f.setPoolPod(name, state, fsmpb.PoolPod_WORK_FAILED)
 	}
 	setPod("broken", fsmpb.PoolPod_STATE_READY)
 	f.Must(fsmpb.NewCommand(&fsmpb.PauseSigning{
@@ -138,15 +133,15 @@ func TestPhoneShowsOwnPercentageAuthorsAndLocalTimes(t *testing.T) {
 		present = 100
 	)
 	genesis := time.Now().Add(-present * epoch).Truncate(time.Second)
-	holder := watcher.Holder{Pool: "default", Namespace: "core", Pod: "v-1"}
+	holder := duty.Holder{Pool: "default", Namespace: "core", Pod: "v-1"}
 	var summary atomic.Pointer[watcher.Summary]
-	report := func(number uint64, counts watcher.Counts) {
+	report := func(number uint64, counts duty.Counts) {
 		summary.Store(&watcher.Summary{
-			Epoch: number, Ended: time.Now(), Pods: []watcher.Group{{Holder: holder, Counts: counts}},
+			Epoch: number, Ended: time.Now(), Pods: []duty.Group{{Holder: holder, Counts: counts}},
 			Upcoming: []watcher.Proposal{{Holder: holder, At: genesis.Add((present + 2) * epoch)}},
 		})
 	}
-	report(present-40, watcher.Counts{MissedAttestations: 4})
+	report(present-40, duty.Counts{MissedAttestations: 4})
 	reports := facts.NewReports(func() facts.Report { return facts.Report{ID: "ks-0", Chain: summary.Load()} },
 		http.DefaultTransport)
 	f := newFixture(t, func(c *api.Config) {
@@ -168,7 +163,7 @@ func TestPhoneShowsOwnPercentageAuthorsAndLocalTimes(t *testing.T) {
 	b.signIn(f.token("auditor"))
 	b.open("/ui/pod?open=core/v-1")
 	b.await(`(refreshSoon(), document.querySelector(".cells .is-missed"))`)
-	report(present-2, watcher.Counts{Attested: 4})
+	report(present-2, duty.Counts{Attested: 4})
 	b.await(`(refreshSoon(), document.querySelector(".cells .is-done"))`)
 	assert.Equal(t, "50 % on chain", b.all(".what"))
 	assert.Contains(t, b.value(`document.querySelector(".cells .is-done").title`), local(present-2))
@@ -184,4 +179,70 @@ func TestPhoneShowsOwnPercentageAuthorsAndLocalTimes(t *testing.T) {
 	b.open("/ui/activity?q=retail")
 	assert.Contains(t, b.all("#events"), "by the-admin")
 	b.checkLayout("authors-phone")
+}
+
+func TestSearchForAWaitingPodExportsItsKeys(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.assign("core", "running", "kube-a", 1)
+	f.request("core", "late", 2)
+	b := newTab(t, f.url)
+	b.signIn(f.token("viewer"))
+	for query, want := range map[string]string{"q=late": "late,late", "state=assigned": "running"} {
+		b.open("/assignments?" + query)
+		assert.Equal(t, want, b.csvPods(), query)
+	}
+}
+
+func TestFinalDepositLeavesPendingUnderThePointer(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.request("core", "first", 1)
+	f.pay(fsmpb.Observation_KIND_SENT, fsmpb.Observation_KIND_MINED)
+	f.request("core", "second", 1)
+	b := newTab(t, f.url)
+	b.signIn(f.token("viewer"))
+	b.open("/ui/deposits")
+	b.clickOn(`document.querySelector("#pending th")`)
+	b.await(`document.querySelector("#deposits:hover")`)
+	f.ObserveDeposits(fsmpb.Observation_KIND_FINAL, f.View().Deposit(pubkey(0)))
+	b.await(fmt.Sprintf(`document.querySelector("#final + #deposit-%x")`, pubkey(0)[:8]))
+}
+
+func TestPhoneNamesADeadPodOfASharedPoolFirst(t *testing.T) {
+	t.Parallel()
+	const epoch = 384 * time.Second
+	f := newFixture(t, func(c *api.Config) {
+		c.Overview.Genesis = time.Now().Add(-100 * epoch)
+		c.Overview.Epoch = epoch
+	})
+	f.assign("core", "files-0", "kube-a", 1)
+	f.putSharedPool()
+	f.setPoolPod("alive", fsmpb.PoolPod_STATE_READY, fsmpb.PoolPod_WORK_WORKING)
+	f.setPoolPod("dead", fsmpb.PoolPod_STATE_SILENT, fsmpb.PoolPod_WORK_WORKING)
+	b := newTab(t, f.url)
+	b.screen(375, "light")
+	b.signIn(f.token("viewer"))
+	b.open("/ui/overview")
+	assert.Contains(t, b.all(".titles"), "Pod core/dead is failing")
+	b.await(
+		`document.querySelector(".titles").getBoundingClientRect().bottom <= document.querySelector(".grid").offsetTop`,
+	)
+	b.click("Pod core/dead")
+	b.sees("Its proxy or its validator client does not answer")
+}
+
+func (f *fixture) putSharedPool() {
+	f.Must(fsmpb.NewCommand(&fsmpb.PutPool{Name: "main", Settings: &fsmpb.PoolSettings{
+		Namespaces: []string{"core"}, External: true, WithdrawalAddress: make([]byte, 20), AmountGwei: 32e9,
+		Copies: 1, FeeRecipient: pubkey(0)[:20],
+	}}))
+}
+
+func (f *fixture) setPoolPod(name string, state fsmpb.PoolPod_State, work fsmpb.PoolPod_Work) *fsmpb.Pod {
+	p := &fsmpb.Pod{Namespace: "core", Name: name, Uid: name}
+	f.Must(fsmpb.NewCommand(&fsmpb.SetPoolPod{
+		Pool: "main", Pod: &fsmpb.PoolPod{Pod: p, State: state, MaxKeys: 8, Work: work},
+	}))
+	return p
 }

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/keysteward/keysteward/node/ethereum/duty"
+
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api"
@@ -20,24 +22,24 @@ import (
 )
 
 func chainSummary(now time.Time) *watcher.Summary {
-	stopped := watcher.Holder{Pool: "default", Namespace: "core", Pod: "remote-0"}
-	working := watcher.Holder{Namespace: "core", Pod: "files-0"}
+	stopped := duty.Holder{Pool: "default", Namespace: "core", Pod: "remote-0"}
+	working := duty.Holder{Namespace: "core", Pod: "files-0"}
 	s := &watcher.Summary{
 		Epoch: 41_230, Ended: now,
-		Pools: []watcher.Group{{
-			Holder: watcher.Holder{Pool: "default"},
-			Counts: watcher.Counts{Attested: 4, MissedAttestations: 4},
+		Pools: []duty.Group{{
+			Holder: duty.Holder{Pool: "default"},
+			Counts: duty.Counts{Attested: 4, MissedAttestations: 4},
 		}},
-		Pods: []watcher.Group{
-			{Holder: stopped, Counts: watcher.Counts{MissedAttestations: 4}, Failing: 4, Why: watcher.WhyNotSigned},
-			{Holder: working, Counts: watcher.Counts{Attested: 4}},
+		Pods: []duty.Group{
+			{Holder: stopped, Counts: duty.Counts{MissedAttestations: 4}, Failing: 4, Why: duty.WhyNotSigned},
+			{Holder: working, Counts: duty.Counts{Attested: 4}},
 		},
 		Upcoming: []watcher.Proposal{{Holder: working, At: now.Add(time.Hour)}},
 	}
 	for hours, missed := range map[int]int64{0: 8, 1: 0, 7: 1} {
 		s.Hours = append(s.Hours, watcher.Hour{
 			Start:  now.Truncate(time.Hour).Add(-time.Duration(hours) * time.Hour),
-			Counts: watcher.Counts{Attested: 600, MissedAttestations: missed, Proposed: 1},
+			Counts: duty.Counts{Attested: 600, MissedAttestations: missed, Proposed: 1},
 		})
 	}
 	return s
@@ -114,4 +116,35 @@ func TestMissedDutiesAndPauses(t *testing.T) {
 	b.press(fmt.Sprintf("0x%x\r", pubkey(4)[:4]))
 	b.sees("The pause was lifted")
 	require.Nil(t, f.View().Pause(fsm.KeyTarget(pubkey(4))))
+}
+
+func TestSecondPersonLearnsThatAnotherWasFaster(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.assign("core", "earlier", "kube-1", 1)
+	f.release("core", "earlier")
+	pod := &fsmpb.Pod{Namespace: "core", Name: "remote-0", Uid: "r"}
+	f.Must(fsmpb.NewCommand(&fsmpb.AllocateToSigner{Pod: pod, Keys: 1}))
+	targets := []*fsmpb.PauseTarget{fsm.PodTarget(pod)}
+	b := newTab(t, f.url)
+	b.offline.Store(true) // The refused forms are answered with 409.
+	b.signIn(f.token("operator"))
+
+	b.open("/ui/pod?open=core/remote-0")
+	b.click("Pause signing")
+	b.click("Reason")
+	first := fsmpb.NewCommand(&fsmpb.PauseSigning{Targets: targets, Reason: "disk is full"})
+	first.Caller = &fsmpb.Caller{Name: "a-colleague"}
+	f.Must(first)
+	b.press("client upgrade\r")
+	b.sees("Signing was already paused for pod core/remote-0", "a-colleague gave this reason: disk is full")
+
+	b.open("/ui/pod?open=core/remote-0")
+	b.click("Resume signing")
+	b.sees("Paused by a-colleague")
+	f.Must(fsmpb.NewCommand(&fsmpb.ResumeSigning{Targets: targets}))
+	b.click("Resume signing")
+	b.sees("Someone else may have resumed signing already")
+	b.click("Back")
+	b.sees("Pause signing")
 }

@@ -9,11 +9,20 @@ function isBeingRead(table) {
     (!selection.isCollapsed && table.contains(selection.anchorNode));
 }
 
+// headingsOf maps the ID of each row to that of the heading above it.
+function headingsOf(table) {
+  let heading;
+  return new Map([...table.tBodies].map((row) => [row.id, heading = row.querySelector(".group") ? row.id : heading]));
+}
+
 // keepRows gives the next table the rows and order of the shown one. It returns the label of the
 // button that shows the rest, or nothing.
 function keepRows(shown, next) {
   const order = (table) => [...table.tBodies].map((row) => row.id).join();
   if (order(shown) === order(next)) return "";
+  // A row that stayed below its former heading would be read as something that it no longer is.
+  const headings = headingsOf(next);
+  if ([...headingsOf(shown)].some(([id, heading]) => headings.has(id) && headings.get(id) !== heading)) return "";
   const added = new Map([...next.tBodies].map((row) => [row.id, row]));
   for (const row of added.values()) row.remove();
   for (const row of shown.tBodies) {
