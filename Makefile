@@ -65,8 +65,8 @@ test-more: setup ## the long tests (root, Linux): crashes, chaos, upgrades, Kube
 	@scripts/test/more $(STEPS)
 
 .PHONY: test-release
-test-release: ## what a release must pass beyond CI (root, Linux): all upgrades, chaos for DURATION (30m), crash, fuzz, e2e, test-clients, test-kernels, model, elections, chaos-broken
-	@$(MAKE) --no-print-directory -j1 test-more STEPS=upgrades chaos crash fuzz e2e test-clients test-kernels model elections chaos-broken DURATION='$(or $(DURATION),30m)'
+test-release: ## what a release must pass beyond CI (root, Linux): all upgrades and data races, chaos for DURATION (30m), crash, fuzz, e2e, test-clients, test-kernels, model, elections, chaos-broken
+	@$(MAKE) --no-print-directory -j1 test-more STEPS="programs upgrades race-all" chaos crash fuzz e2e test-clients test-kernels model elections chaos-broken DURATION='$(or $(DURATION),30m)'
 
 .PHONY: lint
 lint: export GOGC = 400

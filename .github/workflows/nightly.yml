@@ -25,7 +25,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        job: [chaos, fuzz, model, properties]
+        job: [chaos, fuzz, model, properties, race]
     # The chaos test needs root on Debian, and creates namespaces and loop devices.
     container:
       image: buildpack-deps:bookworm
