@@ -76,7 +76,7 @@ func (v *View) needsHeldDeposit(c keyRequest, wanted uint32) bool {
 
 // adoptedKeysToCome counts the undecided adopted keys that a request may still get, if it has
 // reserved an adopted key. The operator may be confirming or moving them in parts, and a pod that
-// started now would leave the rest without a validator.
+// started now would leave the rest without a validator. It leaves out those of [awaitedKeys].
 func (v *View) adoptedKeysToCome(r *fsmpb.Request) int {
 	isAdopted := func(pubkey []byte) bool { return v.Key(pubkey).GetAdopted() != nil }
 	if v.AdoptionHold(r.GetPool()) == NoAdoptionHold || !slices.ContainsFunc(r.GetReserved(), isAdopted) {
@@ -84,8 +84,10 @@ func (v *View) adoptedKeysToCome(r *fsmpb.Request) int {
 	}
 	toCome := 0
 	for k := range rows(v.txn, tableKeys, indexHoldsDeposits) {
-		mayBeMoved := PoolID(k) == 0 && r.GetPool() != 0
-		if mayBeMoved || (isUnconfirmed(k) && PoolID(k) == r.GetPool()) {
+		mayBeMoved := IsUnplaced(k) || (PoolID(k) == 0 && r.GetPool() != 0)
+		isAwaited := awaitsOperator(k) && slices.Contains(poolsAwaitedBy(r.GetPool()), PoolID(k)) &&
+			(isAwaitedImport(k) || k.GetFence() <= v.Meta().GetRestore().GetConfirmedFence())
+		if !isAwaited && (mayBeMoved || (isUnconfirmed(k) && PoolID(k) == r.GetPool())) {
 			toCome++
 		}
 		if toCome >= int(r.GetWant()) {

@@ -115,6 +115,35 @@ func TestPodWaitsWhileItsAdoptedKeysAreMovedInParts(t *testing.T) {
 	f.gets("a", 4, adopted...)
 }
 
+func TestPodWaitsWhileAdoptedKeysWithoutAPoolArePlacedInParts(t *testing.T) {
+	t.Parallel()
+	f := &fleet{replica: newReplicaAt(t, FeatureLevel), starts: map[string]int{}}
+	f.adjust = func(a *fsmpb.AllocateToSigner) { a.Pool = "main" }
+	f.putPool("main")
+	f.ok(search(0, 40, true, 0, 1, 2, 3))
+	f.generate(20)
+	f.waits("a", 4)
+	for _, key := range pubkeys(0, 4) {
+		f.pass(15)
+		require.Equal(t, 4, f.outlook("a", 4).Keys)
+		f.ok(&fsmpb.MoveKeys{Pubkeys: [][]byte{key}, Pool: "main"})
+		f.confirmKey(key)
+	}
+	f.gets("a", 4, pubkeys(0, 4)...)
+}
+
+func TestPodWaitsForAnAdoptedAndAnImportedKeyTogether(t *testing.T) {
+	t.Parallel()
+	f, adopted := adopting(t, FeatureLevel)
+	f.ok(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkeys(900, 901)[0], Sealed: []byte{0, 0, 0, 1, 1}}}})
+	for _, key := range adopted[:3] {
+		f.confirmKey(key)
+	}
+	f.waits("a", 5)
+	f.pass(15)
+	require.Equal(t, 5, f.outlook("a", 5).Keys)
+}
+
 func TestPodDoesNotWaitForAdoptedKeysThatCannotCompleteItsRequest(t *testing.T) {
 	t.Parallel()
 	for _, isLeftInDefault := range []bool{false, true} {

@@ -78,7 +78,7 @@ func (v *View) awaitsMoreKeys(r *fsmpb.Request, holders []formerHolder, short in
 	due := dueKeys(v.txn, v.Meta(), pool) - pausedFreeKeys(v.txn, pool)
 	awaited := awaitedKeys(v.txn, v.Meta(), pool)
 	due -= awaited
-	awaited = max(awaited, v.adoptedKeysToCome(r))
+	awaited += v.adoptedKeysToCome(r)
 	isReplaced := func(h formerHolder) bool { return h.isRecent() || areSiblings(h.pod, r.GetPod()) }
 	if due+awaited >= short && !slices.ContainsFunc(holders, isReplaced) {
 		due += awaited

@@ -253,7 +253,7 @@ func (d *sealTest) requireUnsealsOnceKMSRuns(i int) {
 	d.kms.kill()
 	d.restart(i)
 	d.requireSealedFor(i, d.kms.socket())
-	d.awaitLeader(t)
+	d.awaitLeader(d.t)
 	leader, term := d.currentLeader()
 	require.NotEqual(d.t, i, leader)
 	d.requireServes()

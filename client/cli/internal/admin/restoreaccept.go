@@ -63,7 +63,8 @@ Steps:
 		RunE: f.With(a, f.run),
 	}
 	f.AddTo(cmd, acceptTimeout)
-	cmd.Flags().BoolVar(&f.all, "all", false, "accept all disputed pools and clouds")
+	cmd.Flags().
+		BoolVar(&f.all, "all", false, "accept all disputed pools and clouds, except clouds that you have terminated since")
 	kit.WithoutVariable(cmd, "all")
 	return cmd
 }
@@ -84,16 +85,13 @@ func (f *acceptFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 		}
 	}
 	accepted := []string{}
-	isDisputed := len(chosen) > 0
 	for _, d := range r.Disputes {
 		if f.all && slices.Contains(d.Details, restoreadvice.TerminatedSince) {
-			isDisputed = true
-			f.Done(cmd, kit.Fields{"accepted": accepted}, "left out %s %s, which %s",
-				d.Kind, d.Name, restoreadvice.TerminatedSince)
+			kit.Warn(cmd, fmt.Sprintf("left out %s %s, which %s", d.Kind, d.Name, restoreadvice.TerminatedSince))
 		}
 	}
-	if !isDisputed {
-		f.Done(cmd, kit.Fields{"accepted": accepted}, "no pool or cloud is disputed")
+	if len(chosen) == 0 {
+		f.Done(cmd, kit.Fields{"accepted": accepted}, "no disputed pool or cloud is left to accept")
 	}
 	var failed error
 	for _, d := range chosen {

@@ -179,8 +179,8 @@ func stepsAfter(r wire.Restore) []restoreStep {
 		{
 			!r.Open && (disputed(wire.RestoredPool) || disputed(wire.RestoredCloud)), "keysteward apply -f FILE",
 			"apply your current file for each disputed pool and cloud. If a cloud should stay terminated, run " +
-				"keysteward clouds terminate. Run keysteward restore accept NAME… only if the restore is " +
-				"meant to undo your changes",
+				"keysteward clouds terminate, or keysteward clouds delete if you have terminated it yourself. " +
+				"Run keysteward restore accept NAME… only if the restore is meant to undo your changes",
 		},
 		{
 			!r.Open && disputed(wire.RestoredToken), "keysteward tokens revoke ID…",
