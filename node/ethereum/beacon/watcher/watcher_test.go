@@ -62,12 +62,12 @@ func TestDutiesByPodWithReasons(t *testing.T) {
 	}
 	require.Equal(t, []duty.Group{
 		{
-			Holder:  duty.Holder{"default", "ns", "files"},
+			Holder:  duty.Holder{Pool: "default", Namespace: "ns", Pod: "files"},
 			Counts:  duty.Counts{MissedAttestations: 4, MissedProposals: 1, SyncMessages: 12},
 			Failing: 4,
 		},
 		{
-			Holder:  duty.Holder{"default", "ns", "remote"},
+			Holder:  duty.Holder{Pool: "default", Namespace: "ns", Pod: "remote"},
 			Counts:  duty.Counts{Attested: 1, MissedAttestations: 3, SyncMessages: 6, MissedSyncMessages: 6},
 			Failing: 1, // Being late twice can be chance.
 			Why:     duty.WhyLate,
@@ -205,7 +205,7 @@ func TestMissedDutyHasTheReasonOfItsTime(t *testing.T) {
 			from := w.now()
 			w.leaderless = true
 			w.until(17)
-			w.changeLeader(nil, duty.Span{from, w.now()})
+			w.changeLeader(nil, duty.Span{From: from, To: w.now()})
 		},
 		duty.WhyRestore: func(w *watched) {
 			w.restore()
@@ -428,7 +428,7 @@ func TestRunEndsWithItsContext(t *testing.T) {
 	w := newWatched(t, 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	outage := duty.Span{time.Now().Add(-time.Minute), time.Now()}
+	outage := duty.Span{From: time.Now().Add(-time.Minute), To: time.Now()}
 	require.NoError(t, w.watcher.Run(ctx, w.Session(), &Summary{Epoch: 5}, outage))
 	require.Equal(t, []duty.Span{outage}, w.watcher.Summary().Outages)
 }
