@@ -13,12 +13,12 @@ import (
 )
 
 // FindLeader returns the index of a node that reports itself as the leader, or -1.
-func (f ClusterFile) FindLeader(ctx context.Context) int {
-	token, _ := os.ReadFile(f.AdminTokenFile)
-	tlsConfig, _ := f.TLSConfig()
+func (c ClusterFile) FindLeader(ctx context.Context) int {
+	token, _ := os.ReadFile(c.AdminTokenFile)
+	tlsConfig, _ := c.TLSConfig()
 	transport := &http.Transport{TLSClientConfig: tlsConfig, DisableKeepAlives: true}
 	client := &http.Client{Transport: transport, Timeout: 5 * time.Second}
-	return slices.IndexFunc(f.Nodes, func(n ClusterNode) bool {
+	return slices.IndexFunc(c.Nodes, func(n ClusterNode) bool {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, n.API+"/v1/cluster", nil)
 		if err != nil {
 			return false
@@ -29,7 +29,7 @@ func (f ClusterFile) FindLeader(ctx context.Context) int {
 			return false
 		}
 		defer answer.Body.Close()
-		var c wire.Cluster
-		return json.NewDecoder(answer.Body).Decode(&c) == nil && c.Leader == n.ID
+		var cluster wire.Cluster
+		return json.NewDecoder(answer.Body).Decode(&cluster) == nil && cluster.Leader == n.ID
 	})
 }

@@ -219,6 +219,7 @@ func TestPhoneNamesADeadPodOfASharedPoolFirst(t *testing.T) {
 	f.assign("core", "files-0", "kube-a", 1)
 	f.putSharedPool()
 	f.setPoolPod("alive", fsmpb.PoolPod_STATE_READY, fsmpb.PoolPod_WORK_WORKING)
+	f.setPoolPod("dead", fsmpb.PoolPod_STATE_READY, fsmpb.PoolPod_WORK_WORKING)
 	f.setPoolPod("dead", fsmpb.PoolPod_STATE_SILENT, fsmpb.PoolPod_WORK_WORKING)
 	b := newTab(t, f.url)
 	b.screen(375, "light")

@@ -153,9 +153,10 @@ func (w *world) attest(pod string, slot uint64, keys ...[]byte) {
 	}
 	epoch := slot / slots
 	vote := &fsmpb.SignedAttestation{Source: epoch - 1, Target: epoch, SigningRoot: make([]byte, 32)}
-	for i, refusal := range w.sign(pod, &fsmpb.SigningRequest{AttestationSlot: slot, Attestation: vote}, keys) {
-		if refusal == nil && w.signedBy != nil {
-			w.signedBy[[2]int{number(keys[i]), int(epoch)}] = pod
+	refusals := w.sign(pod, &fsmpb.SigningRequest{AttestationSlot: slot, Attestation: vote}, keys)
+	for i, key := range keys {
+		if refusals[i] == nil && w.signedBy != nil {
+			w.signedBy[[2]int{number(key), int(epoch)}] = pod
 		}
 	}
 }

@@ -19,7 +19,7 @@ import (
 func doneEpochs(cluster *factstest.Cluster, c *access.Caller, pubkey []byte, epoch92 time.Time) (done int) {
 	view := cluster.View()
 	key := view.Key(pubkey)
-	results := map[duty.Holder]facts.ChainResult{duty.Holder(duty.HolderOf(view, key)): {Attested: 1}}
+	results := map[duty.Holder]facts.ChainResult{duty.HolderOf(view, key): {Attested: 1}}
 	b := &Builder{
 		KeyJudge: &facts.KeyJudge{View: view}, sources: &facts.Sources{}, first: 90, present: 94,
 		clock: duty.Clock{Genesis: epoch92.Add(-92 * factstest.Epoch), Epoch: factstest.Epoch},

@@ -42,7 +42,10 @@ func TestFollowerHasTheSeriesOfDutiesBeforeItLeads(t *testing.T) {
 	for i := range maxMetricPods + 2 {
 		pods = append(
 			pods,
-			duty.Group{Holder: duty.Holder{Pool: "main", Namespace: "ns", Pod: strconv.Itoa(i)}, Counts: duty.Counts{Attested: 1}},
+			duty.Group{
+				Holder: duty.Holder{Pool: "main", Namespace: "ns", Pod: strconv.Itoa(i)},
+				Counts: duty.Counts{Attested: 1},
+			},
 		)
 	}
 	m.count(pods, time.Now())
