@@ -82,16 +82,26 @@ func (v *View) adoptedKeysToCome(r *fsmpb.Request) int {
 	if v.AdoptionHold(r.GetPool()) == NoAdoptionHold || !slices.ContainsFunc(r.GetReserved(), isAdopted) {
 		return 0
 	}
-	toCome := 0
-	for k := range rows(v.txn, tableKeys, indexHoldsDeposits) {
-		mayBeMoved := IsUnplaced(k) || (PoolID(k) == 0 && r.GetPool() != 0)
-		isAwaited := awaitsOperator(k) && slices.Contains(poolsAwaitedBy(r.GetPool()), PoolID(k)) &&
-			(isAwaitedImport(k) || k.GetFence() <= v.Meta().GetRestore().GetConfirmedFence())
-		if !isAwaited && (mayBeMoved || (isUnconfirmed(k) && PoolID(k) == r.GetPool())) {
+	isNotAwaited := func(k *fsmpb.Key) bool {
+		return !awaitsOperator(k) || !slices.Contains(poolsAwaitedBy(r.GetPool()), PoolID(k)) ||
+			(!isAwaitedImport(k) && k.GetFence() > v.Meta().GetRestore().GetConfirmedFence())
+	}
+	toCome, enough := 0, int(r.GetWant())
+	for k := range v.UnplacedKeys() {
+		if toCome >= enough {
+			break
+		}
+		if isNotAwaited(k) {
 			toCome++
 		}
-		if toCome >= int(r.GetWant()) {
+	}
+	for k := range rows(v.txn, tableKeys, indexHoldsDeposits) {
+		if toCome >= enough {
 			break
+		}
+		mayBeMoved := PoolID(k) == 0 && r.GetPool() != 0
+		if isNotAwaited(k) && (mayBeMoved || (isUnconfirmed(k) && PoolID(k) == r.GetPool())) {
+			toCome++
 		}
 	}
 	return toCome

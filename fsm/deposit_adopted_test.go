@@ -132,6 +132,26 @@ func TestPodWaitsWhileAdoptedKeysWithoutAPoolArePlacedInParts(t *testing.T) {
 	f.gets("a", 4, pubkeys(0, 4)...)
 }
 
+func TestPodWaitsWhileConfirmedKeysWithoutAPoolAreMovedInParts(t *testing.T) {
+	t.Parallel()
+	f := &fleet{replica: newReplicaAt(t, FeatureLevel), starts: map[string]int{}}
+	f.adjust = func(a *fsmpb.AllocateToSigner) { a.Pool = "main" }
+	f.putPool("main")
+	f.ok(search(0, 40, true, 0, 1, 2, 3, 4)) // The last key is another team's, and stays undecided.
+	f.generate(20)
+	f.waits("a", 4)
+	for _, key := range pubkeys(0, 4) {
+		f.confirmKey(key)
+	}
+	for _, key := range pubkeys(0, 4) {
+		f.pass(15)
+		require.Equal(t, 4, f.outlook("a", 4).Keys)
+		f.ok(&fsmpb.MoveKeys{Pubkeys: [][]byte{key}, Pool: "main"})
+	}
+	f.pass(15)
+	f.gets("a", 4, pubkeys(0, 4)...)
+}
+
 func TestPodWaitsForAnAdoptedAndAnImportedKeyTogether(t *testing.T) {
 	t.Parallel()
 	f, adopted := adopting(t, FeatureLevel)
