@@ -77,11 +77,13 @@ func PoolTargets(name string) []*fsmpb.PauseTarget {
 // pauseOfPool returns the pause of a shared pool, or of its last pod if all its pods are paused.
 func pauseOfPool(view *fsm.View, pool uint32) (pause *fsmpb.Pause) {
 	name := view.PoolName(pool)
-	if pause = view.FirstPause(PoolTargets(name)); pause != nil {
+	pause = view.FirstPause(PoolTargets(name))
+	if pause != nil {
 		return pause
 	}
 	for m := range view.PoolPods(pool) {
-		if pause = view.FirstPause(fsm.TargetsOfPod(m.GetPod(), name)); pause == nil {
+		pause = view.FirstPause(fsm.TargetsOfPod(m.GetPod(), name))
+		if pause == nil {
 			break
 		}
 	}
