@@ -5,9 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/keysteward/keysteward/node/relay"
-
 	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/relay"
 )
 
 // Addresses says whether the OIDC provider supplies people's email addresses, which are needed to

@@ -6,10 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/failpoint"
 	"github.com/keysteward/keysteward/node/relay"
-
-	"github.com/keysteward/keysteward/fsm"
 )
 
 // maxSharedUses keeps a member's report to the other members small: each of its lists of tokens and

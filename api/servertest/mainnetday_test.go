@@ -12,8 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
@@ -26,6 +24,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 )
 
 // The epochs of a [dayWorld] are as long as mainnet's, but have few slots, so that a day is quick.

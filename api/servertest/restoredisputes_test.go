@@ -6,14 +6,13 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/keysteward/keysteward/api/restoreadvice"
-
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/internal/problem"
+	"github.com/keysteward/keysteward/api/restoreadvice"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"

@@ -12,8 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/internal/credentials"
 	"github.com/keysteward/keysteward/api/wire"
@@ -21,6 +19,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 	"github.com/keysteward/keysteward/node/ethereum/izar"
 	"github.com/keysteward/keysteward/node/ethereum/leanxmss"
 	"github.com/keysteward/keysteward/node/ethereum/pq"

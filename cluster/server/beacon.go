@@ -9,8 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/validators"
 	"github.com/keysteward/keysteward/node"
@@ -19,6 +17,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	execution "github.com/keysteward/keysteward/node/ethereum/chain"
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 )
 
 // customNetworkInterval is how often the validators are checked on a custom network, where epochs

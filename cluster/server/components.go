@@ -11,8 +11,6 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/keysteward/keysteward/api"
@@ -36,6 +34,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 	"github.com/keysteward/keysteward/node/ethereum/keys"
 	"github.com/keysteward/keysteward/node/ethereum/pq"
 	"github.com/keysteward/keysteward/node/ethereum/pqcache"

@@ -6,8 +6,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/operation"
 	"github.com/keysteward/keysteward/api/overview"
@@ -18,6 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node"
 	execution "github.com/keysteward/keysteward/node/ethereum/chain"
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 )
 

@@ -4,10 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 )
 
 // Chain returns the newest summary of duties on the chain that any member has reported, or nil if

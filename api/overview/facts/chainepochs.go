@@ -4,10 +4,9 @@ import (
 	"cmp"
 	"maps"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 )
 
 // ChainEpochs has what the leaders' latest summaries say about each pool and pod, by epoch. A value

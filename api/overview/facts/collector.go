@@ -5,14 +5,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/internal/assumed"
 	"github.com/keysteward/keysteward/api/internal/pqview"
 	"github.com/keysteward/keysteward/api/internal/signinhealth"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 	"github.com/keysteward/keysteward/node/ethereum/pq"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/sleep"

@@ -6,8 +6,6 @@ package facts
 import (
 	"time"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/internal/signinhealth"
 	"github.com/keysteward/keysteward/api/wire"
@@ -16,6 +14,7 @@ import (
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 	"github.com/keysteward/keysteward/node/ethereum/pq"
 )
 

@@ -8,9 +8,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 )
 
 // KeyEpochsPath is the URL path on the Raft port at which the leader serves a validator's results.

@@ -5,9 +5,9 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 )
 
 func TestMemberAsksTheLeaderForTheResultsOfAKey(t *testing.T) {

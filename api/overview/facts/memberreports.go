@@ -5,16 +5,15 @@ import (
 	"slices"
 	"time"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-	"github.com/keysteward/keysteward/node/relay"
-
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
+	"github.com/keysteward/keysteward/node/relay"
 )
 
 // Reachable iterates over the reachable members and their reports. The last report of an

@@ -5,9 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/keysteward/keysteward/node/relay"
-
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/relay"
 )
 
 // HoursOfDay is how many hours of counts are kept and shown.

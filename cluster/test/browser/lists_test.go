@@ -12,8 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/assert"
@@ -25,6 +23,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 )
 
 // all joins the visible text of the elements that match.

@@ -7,15 +7,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keysteward/keysteward/node/sleep"
-	"github.com/keysteward/keysteward/node/test/timetest"
-
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/sleep"
+	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
 func TestNextBeaconNodeTakesOver(t *testing.T) {

@@ -6,10 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/keysteward/keysteward/fsm"
-
 	"golang.org/x/sync/errgroup"
 
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"

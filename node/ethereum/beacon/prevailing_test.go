@@ -8,13 +8,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 

@@ -8,10 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ethereum/go-ethereum/rpc"
-
 	"github.com/cenkalti/backoff/v7"
 	"github.com/ethereum/go-ethereum/common"
+	"github.com/ethereum/go-ethereum/rpc"
 
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 	"github.com/keysteward/keysteward/node/outside"

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/keysteward/keysteward/node/ethereum/waiting"
-
 	"github.com/ethereum/go-ethereum/common/hexutil"
 	"github.com/ethereum/go-ethereum/rpc"
 
@@ -14,6 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/chain"
 	"github.com/keysteward/keysteward/node/ethereum/depositindex"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
 // rest extends the pause after an iteration of a cluster that makes deposits, for as long as

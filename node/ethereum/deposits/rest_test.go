@@ -5,14 +5,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keysteward/keysteward/node/sleep"
-
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/chaintest"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // whileResting plays a story in a cluster that has paid for one key, and now asks only for the head.

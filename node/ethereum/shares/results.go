@@ -5,9 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 	"github.com/keysteward/keysteward/node/ethereum/internal/results"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )

@@ -3,12 +3,11 @@ package checks
 import (
 	"testing"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/overview/facts/factstest"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 )
 
 func TestBurnedFeesOfAPoolWithoutARecipientRaiseTheItem(t *testing.T) {

@@ -4,11 +4,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/shell"

@@ -6,14 +6,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/internal/scope"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 )
 
 func seesHolder(c *access.Caller, h duty.Holder) bool {

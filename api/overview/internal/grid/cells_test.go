@@ -4,14 +4,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/overview/facts/factstest"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 )
 
 // doneEpochs returns how many of the epochs 90 to 93 the caller sees as done for a key. The chain

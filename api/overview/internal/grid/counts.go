@@ -3,10 +3,9 @@ package grid
 import (
 	"math"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 )
 
 // NotAllValidatorsWork is the headline for lost duties.

@@ -3,11 +3,10 @@ package health
 import (
 	"slices"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/keysteward/keysteward/api/overview/internal/grid"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 )
 
 // poolObjects returns the selected pools to which the caller has access as a whole. The default

@@ -5,12 +5,11 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/overview/facts/factstest"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 )
 
 func TestScopeDecidesWhoSeesAnItem(t *testing.T) {

@@ -8,10 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/keysteward/keysteward/api/restoreadvice"
-
 	"github.com/spf13/cobra"
 
+	"github.com/keysteward/keysteward/api/restoreadvice"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"

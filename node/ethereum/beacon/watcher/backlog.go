@@ -5,10 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/keystate"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 )
 
 const (

@@ -7,8 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
@@ -16,6 +14,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/fsmtest"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 )
 
 func followerMetrics(t *testing.T, view func() *fsm.View, newest *Summary) *dutyMetrics {

@@ -7,10 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 )
 
 // Streak counts the latest proposals of a pool that have all failed: the block was missed, or its

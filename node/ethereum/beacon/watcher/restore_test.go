@@ -5,11 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 )
 
 // restore restores a backup of the present state.

@@ -4,11 +4,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 )
 
 // backToGenesis leaves only the genesis block, which names validator 0 as on a real chain.

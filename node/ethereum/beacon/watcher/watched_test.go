@@ -6,8 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keysteward/keysteward/node/ethereum/duty"
-
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm"
@@ -15,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmtest"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
+	"github.com/keysteward/keysteward/node/ethereum/duty"
 )
 
 const watchedSlots = 4
