@@ -168,6 +168,7 @@ var commands = commandTable(
 		return auditSubject{auditaction.PQRequest, ""}
 	}),
 	newCommandRow(pqTxn.observeRequests, ReturnLevel, duringRestore, nil),
+	newCommandRow(pqTxn.observeIzar, ReturnLevel, duringRestore, nil),
 
 	// Logical clouds
 	newCommandRow(revokingFormerUsers(cloudTxn.createOrReplace), baseLevel, duringRestore,

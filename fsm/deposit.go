@@ -181,6 +181,7 @@ func (w depositTxn) account(chainID uint64, address []byte) *fsmpb.Account {
 // be in the planned state. The transactions must use the funding account's next nonces, in order.
 func (w depositTxn) signDeposits(c *fsmpb.SignDeposits) Result {
 	account, refusal := w.signingAccount(c.GetChainId(), c.GetAccount())
+	refusal = cmp.Or(refusal, w.pq().refuseAfterIzar(refuseIzarDeposit))
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}

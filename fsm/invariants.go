@@ -42,6 +42,7 @@ func (v *View) Check() error {
 	c.checkLostKeys()
 	c.checkFormerKeys()
 	c.checkPQKeys()
+	c.checkEmptyPods()
 	return errors.Join(c.violations...)
 }
 

@@ -100,8 +100,11 @@ func (w keyTxn) observeActivity(c *fsmpb.ObserveActivity) Result {
 	for _, f := range c.GetQuiet() {
 		if k := current(f); k.GetProof().GetCheck() == fsmpb.Proof_CHECK_AWAITED {
 			w.setActivityCheck(k, fsmpb.Proof_CHECK_UNSPECIFIED, 0)
-			w.record(auditaction.KeyInactive, hexName(k.GetPubkey()),
-				fmt.Sprintf("in the two epochs up to %d", c.GetEpoch()))
+			action := auditaction.KeyInactive
+			if w.pq().isAfterIzar() {
+				action = auditaction.KeyUnchecked
+			}
+			w.record(action, hexName(k.GetPubkey()), fmt.Sprintf("in the two epochs up to %d", c.GetEpoch()))
 		}
 	}
 	w.endQuarantinesWithoutPod()

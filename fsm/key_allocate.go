@@ -33,6 +33,10 @@ type Allocated struct {
 	// NoneLeft is set if no key remains after that. It is not the command's refusal, because the
 	// command still withdraws the pod's pending request.
 	NoneLeft *Refusal
+	// AwaitsLeaves is set if the pod holds its keys, but gets no secrets before a later slot.
+	AwaitsLeaves bool
+	// PostQuantum has the post-quantum keys of the disclosure.
+	PostQuantum []PQDisclosure
 }
 
 // allocate gives the pod at least as many keys as it asks for, less those that it has lost, or
@@ -74,7 +78,8 @@ func (w keyTxn) allocateKeys(c keyRequest) Result {
 	standIns := w.grantStandIns(c)
 	if c.GetKeys()+standIns == 0 {
 		noneLeft := refuseNoKeysLeft(p.FullName(), plural(int(asked), "key"), w.view().PoolName(c.pool))
-		return Result{Value: Allocated{Lost: lost, NoneLeft: noneLeft}}
+		w.pq().markEmpty(p)
+		return Result{Value: Allocated{Lost: lost, Unbought: unbought, NoneLeft: noneLeft}}
 	}
 	lost = w.view().LostKeysOf(p, c.pool).GetCount()
 	answer := Allocated{Allocation: w.allocation(p), Lost: lost, Unbought: unbought}
@@ -89,9 +94,13 @@ func (w keyTxn) allocateKeys(c keyRequest) Result {
 	if w.follows(keystoresPassTheGate) {
 		answer.Withheld = w.gate().refuseKeystores(answer.Allocation)
 	}
-	if answer.Withheld == nil {
+	if t := c.GetPostQuantum(); t != nil {
+		answer.AwaitsLeaves = w.view().AwaitsLeaves(answer.Allocation, t.GetSlot())
+	}
+	if answer.Withheld == nil && !answer.AwaitsLeaves {
 		w.recordPod(auditaction.KeyDisclose, answer.Allocation,
 			plural(len(answer.Allocation.GetKeys()), "key")+w.holderText(answer.Allocation))
+		answer.PostQuantum = w.pq().discloseKeys(answer.Allocation, c.GetPostQuantum())
 	}
 	return Result{Value: answer}
 }
@@ -263,6 +272,7 @@ func (w keyTxn) resumeHolding(a *fsmpb.Allocation) *fsmpb.Allocation {
 		return a
 	}
 	w.markQuarantineChanged(a)
+	w.pq().endEmptiness(a.GetPod())
 	a = copyAllocation(a)
 	a.State = fsmpb.AllocationState_ALLOCATION_STATE_HELD
 	a.Proof = nil
@@ -306,6 +316,7 @@ func (w keyTxn) grant(r *fsmpb.Request, free []*fsmpb.Key) {
 	}
 	mustInsert(w.txn, tableAllocations, a)
 	w.signing().rememberRemote(a)
+	w.pq().endEmptiness(r.GetPod())
 	w.raiseKeysLeft(a)
 	w.recordKeys(auditaction.AllocationGrant, r.GetPod().FullName(), a.GetKeys()[had:], w.holderText(a),
 		w.view().PoolName(a.GetPool()))

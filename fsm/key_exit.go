@@ -96,6 +96,9 @@ func (w keyTxn) allowExits(c *fsmpb.AllowExits) Result {
 	if n := len(c.GetExits()); n == 0 || n > MaxExits {
 		return Result{Refusal: refuseExitsInvalid(n, MaxExits)}
 	}
+	if refusal := w.pq().refuseAfterIzar(refuseIzarExit); refusal != nil {
+		return Result{Refusal: refusal}
+	}
 	for _, pubkey := range exitingKeys(c) {
 		if IsErased(w.key(pubkey)) {
 			return Result{Refusal: refuseKeyErased(hexName(pubkey))}
@@ -132,6 +135,26 @@ func EndsValidator(op *fsmpb.StakeOperation) bool {
 	consolidates := op.GetKind() == fsmpb.StakeOperation_KIND_CONSOLIDATION
 	merges := consolidates && string(op.GetTarget()) != string(op.GetPubkey())
 	return merges || op.GetKind() == fsmpb.StakeOperation_KIND_EXIT
+}
+
+// recordUnorderedExit notes when the chain first shows the end of a validator in use, unless the
+// cluster has ordered that. An exit that was signed more than a day ago is no order: its file may
+// have leaked.
+func (w keyTxn) recordUnorderedExit(old, k *fsmpb.Key) {
+	begins := old.GetValidatorStatus() != "" && !HasExitEpoch(old) && HasExitEpoch(k)
+	isInUse := k.GetRetiredReason() == "" && !IsQuarantinedSinceImport(k)
+	if !begins || !isInUse || isSlashedAndInUse(k) || !w.follows(unorderedExitsAreRecorded) {
+		return
+	}
+	view, pubkey := w.view(), k.GetPubkey()
+	isOrdered := view.SubmittedExit(pubkey) != nil || rowByID(w.txn, tableCountedExits, pubkey) != nil ||
+		(len(PQRequestOnChain(view.PQValidator(pubkey)).GetTarget()) > 0 && HasExited(k))
+	for s := range view.StakeChangesOf(pubkey) {
+		isOrdered = isOrdered || (EndsValidator(s.GetOperation()) && s.GetState() != fsmpb.StakeChange_STATE_FAILED)
+	}
+	if !isOrdered {
+		w.recordKey(auditaction.KeyUnorderedExit, pubkey, k.GetValidatorStatus())
+	}
 }
 
 // countExits adds the validators to the daily count of their pools, unless they are already

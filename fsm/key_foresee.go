@@ -62,7 +62,8 @@ func (v *View) keysToGoWithout(c keyRequest, wanted uint32) uint32 {
 		free += h.usable()
 	}
 	short := max(0, int(wanted)-own-free)
-	if own == 0 && (free == 0 || v.awaitsMoreKeys(r, holders, short)) {
+	awaitsDeposit := free == 0 && !v.IsAfterIzar()
+	if own == 0 && (awaitsDeposit || v.awaitsMoreKeys(r, holders, short)) {
 		return 0
 	}
 	return uint32(short) //nolint:gosec // at most wanted

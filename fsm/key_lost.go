@@ -37,6 +37,9 @@ import (
 //  6. Where the cluster cannot pay, a pod with a count that asks for no more than count and left
 //     does not wait for a key that another pod has taken (key_foresee.go).
 //
+// From Izar on there are no stand-ins: the stake of consolidated validators is in their target, and
+// a free key is another pod's whole stake.
+//
 // So a count falls only by an operator's step, or if a key that is already paid takes its place.
 //
 // For example, a pod holds 4 keys and loses 2, where the cluster pays. Count and left are then 2:
@@ -136,7 +139,7 @@ func (w keyTxn) grantStandIns(c keyRequest) uint32 {
 	lost := int(v.LostKeysOf(p, c.pool).GetCount())
 	// Without keys of this pool, an allocation under the pod's name belongs to another pool.
 	isServed := w.request(p) == nil && (c.GetKeys() > 0 || w.allocation(p) == nil)
-	if !w.follows(lossesOnlyForbidPurchases) || lost == 0 || !isServed {
+	if !w.follows(lossesOnlyForbidPurchases) || lost == 0 || !isServed || w.pq().isAfterIzar() {
 		return 0
 	}
 	var keys []*fsmpb.Key

@@ -15,6 +15,11 @@ const (
 	RetiredExited    = "exited"
 	RetiredSlashed   = "slashed"
 	RetiredWithdrawn = "withdrawn"
+	// RetiredConsolidated means that the Izar fork has moved the validator's stake to another.
+	RetiredConsolidated = "consolidated"
+	// RetiredUnregistered means that the Izar fork has exited the validator, which had neither a
+	// post-quantum key nor a consolidation that took effect.
+	RetiredUnregistered = "unregistered"
 	// RetiredForeign means that a third party made the deposit, perhaps with its own withdrawal
 	// address.
 	RetiredForeign = "foreign"
@@ -30,6 +35,16 @@ const (
 	// RetiredExported means that the key was exported and signs outside the cluster.
 	RetiredExported = "exported"
 )
+
+// IsEndingReason reports whether a key is retired for this reason when its validator has ended.
+func IsEndingReason(reason string) bool {
+	return reason == RetiredExited || reason == RetiredSlashed || reason == RetiredWithdrawn || IsIzarReason(reason)
+}
+
+// IsIzarReason reports whether only the Izar fork retires keys for this reason.
+func IsIzarReason(reason string) bool {
+	return reason == RetiredConsolidated || reason == RetiredUnregistered
+}
 
 // retireKeys takes keys out of use. A held key leaves its allocation. A reserved key leaves its
 // request, which then gets another key. A signed deposit continues, and an unsigned one is dropped.
@@ -51,6 +66,11 @@ func (w keyTxn) retireKeys(c *fsmpb.RetireKeys) Result {
 		w.rememberKeystore(w.key(pubkey), was.GetHolder())
 	}
 	w.detachRetiredKeys(retired)
+	if IsIzarReason(c.GetReason()) {
+		for _, p := range retired.holders {
+			w.pq().markEmpty(p)
+		}
+	}
 	w.placeGenesisKeys(c.GetPubkeys())
 	w.assignKeys()
 	return Result{}
@@ -78,7 +98,8 @@ func (w keyTxn) checkRetirement(c *fsmpb.RetireKeys) *Refusal {
 	frontRun := c.GetReason() == RetiredForeign && w.follows(frontRunKeysAreRetired)
 	canceled := c.GetReason() == RetiredCanceled && w.follows(newNoncesPayPresentTerms)
 	alwaysValid := []string{RetiredExited, RetiredSlashed, RetiredWithdrawn, RetiredOperator}
-	if !frontRun && !canceled && !slices.Contains(alwaysValid, c.GetReason()) {
+	byIzar := IsIzarReason(c.GetReason()) && w.follows(izarRetiresKeys)
+	if !frontRun && !canceled && !byIzar && !slices.Contains(alwaysValid, c.GetReason()) {
 		return refuseRetireReasonInvalid(truncate(c.GetReason()))
 	}
 	for _, pubkey := range c.GetPubkeys() {
@@ -188,6 +209,11 @@ func (w keyTxn) recordRetirement(was, k *fsmpb.Key) {
 	detail := audit.Retirement{Reason: k.GetRetiredReason(), Text: k.GetRetiredDetail()}
 	if h := was.GetHolder(); h != nil {
 		detail.Holder = &audit.Pod{Namespace: h.GetNamespace(), Name: h.GetName(), UID: h.GetUid()}
+	}
+	if IsIzarReason(k.GetRetiredReason()) {
+		// The fork ends so many validators that their records would displace all others.
+		w.recordKey(auditaction.KeyRetire, k.GetPubkey(), detail.String())
+		return
 	}
 	w.record(auditaction.KeyRetire, hexName(k.GetPubkey()), detail.String())
 }
@@ -333,6 +359,8 @@ func (w keyTxn) observeValidators(c *fsmpb.ObserveValidators) Result {
 		w.signing().pauseOnSlashing(old, k)
 		w.putKey(k)
 		w.observeCredentials(k, v.GetCredentials())
+		w.pq().observeIzarKey(k.GetPubkey(), v.GetIzarKey())
+		w.recordUnorderedExit(old, k)
 		w.endSubmittedExit(k)
 	}
 	return Result{}

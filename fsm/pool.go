@@ -174,6 +174,9 @@ func (w poolTxn) addToPoolCount(pool uint32, by int) {
 // means that planned deposits must be dropped. While any key has no pool yet (see [IsUnplaced]), no
 // named pool may plan a deposit, because that key could belong to any of them.
 func remainingDeposits(txn *memdb.Txn, pool uint32) int {
+	if (&View{txn: txn}).IsAfterIzar() {
+		return -math.MaxInt
+	}
 	if pool == 0 {
 		return math.MaxInt
 	}

@@ -129,6 +129,7 @@ func (w poolTxn) markOfferedIndexesUsed(index uint64) {
 // commands. The first command reserves the seed indexes for the whole batch.
 func (w poolTxn) offerKeys(c *fsmpb.OfferKeys) Result {
 	pool, refusal := w.requirePool(c.GetPool())
+	refusal = cmp.Or(refusal, w.pq().refuseAfterIzar(refuseIzarDeposit))
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
@@ -372,6 +373,8 @@ func (w poolTxn) approveDeposit(c *fsmpb.ApproveDeposit) Result {
 	switch disputed := w.restores().refuseDisputedOwner(k, c.GetCredentials()); {
 	case k == nil:
 		return Result{Refusal: refuseKeyUnknown(hexName(c.GetPubkey()))}
+	case w.pq().isAfterIzar():
+		return Result{Refusal: refuseIzarDeposit()}
 	case disputed != nil:
 		return Result{Refusal: disputed}
 	case k.GetState() != fsmpb.KeyState_KEY_STATE_OFFERED && !undeposited, len(c.GetCredentials()) != rootLength:

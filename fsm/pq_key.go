@@ -270,6 +270,7 @@ func (w pqTxn) importKey(c *fsmpb.ImportPQKey) Result {
 	}
 	proofLeaf := &fsmpb.LeafRange{First: stored.GetProofLeaf(), Last: stored.GetProofLeaf()}
 	stored.UsedLeaves = mergeLeaves(stored.GetUsedLeaves(), k.GetUsedLeaves(), []*fsmpb.LeafRange{proofLeaf})
+	raiseBase(stored, w.view().PQKey(k.GetParameter()) != nil, c.GetSlot())
 	// The history has returned, so it is complete again.
 	stored.ExportId, stored.Left, stored.StayedAway = "", false, false
 	if !HasPQSecret(stored) {

@@ -38,7 +38,8 @@ func (v *View) PQKeysToExport(pubkey []byte) (keys []*fsmpb.PQKey) {
 // begins with these 20 bytes. The row may be nil.
 func HasPQRequestWith(row *fsmpb.PQValidator, parameter []byte) bool {
 	return bytes.HasPrefix(row.GetSent().GetRequest().GetPublicKey(), parameter) ||
-		bytes.HasPrefix(row.GetRegistered().GetPublicKey(), parameter)
+		bytes.HasPrefix(row.GetRegistered().GetPublicKey(), parameter) ||
+		bytes.HasPrefix(row.GetIzarKey().GetPublicKey(), parameter)
 }
 
 // HasUnexportedSeed reports whether the export of a validator has left out a key that is imported or
@@ -78,11 +79,10 @@ func (w pqTxn) markExported(pubkey []byte, c *fsmpb.ExportKeys) {
 		k := proto.CloneOf(old)
 		k.ExportId, k.StayedAway = "", w.view().MayLackLeaves(old)
 		if slices.ContainsFunc(c.GetPqParameters(), func(p []byte) bool { return bytes.Equal(p, k.GetParameter()) }) {
-			k.ExportId, k.Left = c.GetExportId(), true
-			if isDerivedPQKey(k) && uint64(1)<<k.GetLogLeaves() > 2*proofLeaves {
-				// Another tool with the same mnemonic may have signed a proof at any of these leaves.
-				k.UsedLeaves = mergeLeaves(k.GetUsedLeaves(), []*fsmpb.LeafRange{{Last: proofLeaves - 1}})
+			if old.GetExportId() != c.GetExportId() {
+				k.UsedLeaves = w.leavesForExport(old, c.GetLeafTime())
 			}
+			k.ExportId, k.Left = c.GetExportId(), true
 			w.record(auditaction.PQExport, hexName(pubkey),
 				"key "+hexName(k.GetParameter())+", export "+k.GetExportId())
 		}

@@ -71,6 +71,9 @@ func (v *View) PQChain() *fsmpb.PQChain { return rowByID(v.txn, tablePQChain, []
 // PQRequestOnChain returns the request that the chain will count unless another follows, or nil.
 // The row may be nil.
 func PQRequestOnChain(row *fsmpb.PQValidator) *fsmpb.PQRequest {
+	if row.GetIzarKey() != nil {
+		return row.GetIzarKey()
+	}
 	if sent := row.GetSent(); sent != nil && sent.GetIgnored() == "" {
 		return sent.GetRequest()
 	}

@@ -2,6 +2,11 @@ package fsm
 
 // These are the reasons about post-quantum keys. The rules of refusal_reasons.go apply.
 var (
+	refuseIzarDeposit      = reason0(WrongState, "izar-deposit", "", "")
+	refuseIzarExit         = reason0(WrongState, "izar-exit", "", "")
+	refusePQKeyEnded       = reason2(WrongState, "pq-key-ended", "key slot", "")
+	refusePQLeavesAhead    = reason3(WrongState, "pq-leaves-ahead", "key slot present", "")
+	refusePQLeavesUnknown  = reason1(WrongState, "pq-leaves-unknown", "key", "")
 	refusePQAccountTaken   = reason3(WrongState, "pq-account-taken", "key account generation", "")
 	refusePQAccountWrong   = reason3(Invalid, "pq-account-wrong", "key account expected", "")
 	refusePQCountInvalid   = reason2(Invalid, "pq-count-invalid", "count most", "")

@@ -41,6 +41,8 @@ func (w restoreTxn) keepPQKeys(old *entryTxn) {
 func mergePQKeys(saved, discarded *fsmpb.PQKey) *fsmpb.PQKey {
 	k := proto.CloneOf(saved)
 	k.UsedLeaves = mergeLeaves(saved.GetUsedLeaves(), discarded.GetUsedLeaves())
+	k.LeafBase = max(saved.GetLeafBase(), discarded.GetLeafBase())
+	k.Holder = discarded.GetHolder()
 	k.Requested = saved.GetRequested() || discarded.GetRequested()
 	k.ExportId = cmp.Or(saved.GetExportId(), discarded.GetExportId())
 	k.Left = saved.GetLeft() || discarded.GetLeft()
@@ -68,5 +70,17 @@ func (w restoreTxn) keepPQRequests(old *entryTxn, sameCluster bool) {
 			row.Issued = saved
 		}
 		mustInsert(w.txn, tablePQValidators, row)
+	}
+}
+
+// keepIzar keeps the fork if either state has it. An empty pod of the backup may have got keystores
+// since, so only those of the discarded state stay.
+func (w restoreTxn) keepIzar(old *entryTxn) {
+	w.meta.Izar = cmp.Or(old.meta.GetIzar(), w.meta.GetIzar())
+	for _, e := range collectRows(rowsFrom(w.txn, tableEmptyPods, nil)) {
+		mustDelete(w.txn, tableEmptyPods, e)
+	}
+	for e := range rowsFrom(old.txn, tableEmptyPods, nil) {
+		mustInsert(w.txn, tableEmptyPods, e)
 	}
 }

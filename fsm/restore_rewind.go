@@ -85,6 +85,7 @@ func (w restoreTxn) rewind(c *fsmpb.FinishRestore, backup *View, old *entryTxn) 
 	if sameCluster {
 		w.keepLostKeys(old)
 	}
+	w.keepIzar(old)
 	w.keepPQKeys(old)
 	if sameCluster {
 		w.carrySeedErasures(old)

@@ -265,4 +265,8 @@ const (
 	givenSeedsMayHaveOffers rule = ReturnLevel
 	// Terminating a cloud does not end a dispute about its parts.
 	disputesOutlastTerminations rule = ReturnLevel
+	// Keys are retired with the reasons of the Izar fork (pq_izar.go).
+	izarRetiresKeys rule = ReturnLevel
+	// An exit that the cluster has not ordered gets an audit record.
+	unorderedExitsAreRecorded rule = ReturnLevel
 )

@@ -110,5 +110,6 @@ type sealTxn struct{ *entryTxn }
 type tokenTxn struct{ *entryTxn }
 
 // pqTxn has the post-quantum keys and the requests that register them. To restores, it offers
-// putPQKey and makePresent. To keys, it offers markExported and eraseSeeds.
+// putPQKey and makePresent. To keys, it offers markExported, eraseSeeds, discloseKeys and
+// refuseExportedLeaves, and to all subjects the Izar fork (pq_izar.go).
 type pqTxn struct{ *entryTxn }

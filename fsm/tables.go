@@ -21,7 +21,7 @@ var tableMeta = declare(tableSpec[*fsmpb.Meta]{
 			"audit_refusals_at_ms audit_left_out last_unnamed_generation lifted_suspensions",
 		fromDiscarded: "feature_level mark last_withdrawal",
 		merged: "fence next_index next_key generation restore offers next_remote_pod " +
-			"running_hash applied_index applied_term highest_justified former_justified grave_changes",
+			"running_hash applied_index applied_term highest_justified former_justified grave_changes izar",
 		madeSafe: "key_counts deposit_counts next_audit first_audit audit_anchor",
 		dropped:  "session session_node seed_search staging",
 	}},
@@ -425,6 +425,13 @@ var tablePQChain = declare(tableSpec[*fsmpb.PQChain]{
 	place:   35,
 	id:      onlyRow[*fsmpb.PQChain],
 	restore: restoreRule{rows: dropped},
+})
+
+var tableEmptyPods = declare(tableSpec[*fsmpb.EmptyPod]{
+	name:    "empty_pods",
+	place:   36,
+	id:      func(e *fsmpb.EmptyPod) []byte { return podKey(e.GetPod().GetNamespace(), e.GetPod().GetName()) },
+	restore: restoreRule{rows: fromDiscarded}, // keepIzar
 })
 
 // tableAudit has the whole log in one row. A snapshot ends with one record for each of its

@@ -171,6 +171,12 @@ var (
 		forRow("%d keys were imported")
 	KeyInactive = declare("key.inactive", Plain, Keys, KeyViewers,
 		"Key inactive on the chain", "Key {object} was inactive on the chain")
+	KeyUnchecked = declare("key.unchecked", Plain, Keys, KeyViewers,
+		"Key not seen on the chain",
+		"Key {object} was not seen on the chain, which from Izar on does not show that it has stopped")
+	KeyUnorderedExit = declare("key.unordered-exit", Plain, Keys, KeyViewers,
+		"Exit without an order", "The validator of key {object} ends without an order of the cluster").
+		forRow("%d validators end without an order of the cluster")
 	KeyMove = declare(audit.ActionMove, Plain, Keys, KeyViewers,
 		"Key moved to another pool", "Key {object} moved to another pool").
 		forRow("%d keys moved to another pool")

@@ -345,3 +345,7 @@ func (x *IssuePQRequests) asField() isCommand_Body {
 func (x *ObservePQRequests) asField() isCommand_Body {
 	return &Command_ObservePQRequests{ObservePQRequests: x}
 }
+
+func (x *ObserveIzar) asField() isCommand_Body {
+	return &Command_ObserveIzar{ObserveIzar: x}
+}

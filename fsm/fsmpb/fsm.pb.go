@@ -1748,6 +1748,7 @@ type Command struct {
 	//	*Command_StorePQTrees
 	//	*Command_IssuePQRequests
 	//	*Command_ObservePQRequests
+	//	*Command_ObserveIzar
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2606,6 +2607,15 @@ func (x *Command) GetObservePQRequests() *ObservePQRequests {
 	return nil
 }
 
+func (x *Command) GetObserveIzar() *ObserveIzar {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ObserveIzar); ok {
+			return x.ObserveIzar
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -2955,6 +2965,10 @@ type Command_ObservePQRequests struct {
 	ObservePQRequests *ObservePQRequests `protobuf:"bytes,304,opt,name=observe_p_q_requests,json=observePQRequests,proto3,oneof"`
 }
 
+type Command_ObserveIzar struct {
+	ObserveIzar *ObserveIzar `protobuf:"bytes,305,opt,name=observe_izar,json=observeIzar,proto3,oneof"`
+}
+
 func (*Command_BeginSession) isCommand_Body() {}
 
 func (*Command_Tick) isCommand_Body() {}
@@ -3126,6 +3140,8 @@ func (*Command_StorePQTrees) isCommand_Body() {}
 func (*Command_IssuePQRequests) isCommand_Body() {}
 
 func (*Command_ObservePQRequests) isCommand_Body() {}
+
+func (*Command_ObserveIzar) isCommand_Body() {}
 
 // AllowExits counts and records voluntary exits before they are signed. If one exit is refused, all
 // are.
@@ -5458,7 +5474,9 @@ type Allocate struct {
 	// The leader's settings let it buy no key, so a free key stands in for a lost one.
 	CannotPay bool `protobuf:"varint,13,opt,name=cannot_pay,json=cannotPay,proto3" json:"cannot_pay,omitempty"`
 	// The pod starts with the keys that there are, instead of waiting for a deposit.
-	AcceptsFewer  bool `protobuf:"varint,14,opt,name=accepts_fewer,json=acceptsFewer,proto3" json:"accepts_fewer,omitempty"`
+	AcceptsFewer bool `protobuf:"varint,14,opt,name=accepts_fewer,json=acceptsFewer,proto3" json:"accepts_fewer,omitempty"`
+	// If set, the disclosure includes the validators' post-quantum keys.
+	PostQuantum   *LeafTime `protobuf:"bytes,15,opt,name=post_quantum,json=postQuantum,proto3" json:"post_quantum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5547,6 +5565,13 @@ func (x *Allocate) GetAcceptsFewer() bool {
 		return x.AcceptsFewer
 	}
 	return false
+}
+
+func (x *Allocate) GetPostQuantum() *LeafTime {
+	if x != nil {
+		return x.PostQuantum
+	}
+	return nil
 }
 
 // Release takes the keys of a pod back. Without proof of termination they are
@@ -7326,7 +7351,8 @@ type ExportKeys struct {
 	// The caller confirms that the copy from an earlier export is destroyed.
 	Again bool `protobuf:"varint,4,opt,name=again,proto3" json:"again,omitempty"`
 	// The first halves of those post-quantum keys of the validators whose seeds the caller gets too.
-	PqParameters  [][]byte `protobuf:"bytes,5,rep,name=pq_parameters,json=pqParameters,proto3" json:"pq_parameters,omitempty"`
+	PqParameters  [][]byte  `protobuf:"bytes,5,rep,name=pq_parameters,json=pqParameters,proto3" json:"pq_parameters,omitempty"`
+	LeafTime      *LeafTime `protobuf:"bytes,6,opt,name=leaf_time,json=leafTime,proto3" json:"leaf_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7392,6 +7418,13 @@ func (x *ExportKeys) GetAgain() bool {
 func (x *ExportKeys) GetPqParameters() [][]byte {
 	if x != nil {
 		return x.PqParameters
+	}
+	return nil
+}
+
+func (x *ExportKeys) GetLeafTime() *LeafTime {
+	if x != nil {
+		return x.LeafTime
 	}
 	return nil
 }
@@ -7637,7 +7670,7 @@ type RetireKeys struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Pubkeys [][]byte               `protobuf:"bytes,1,rep,name=pubkeys,proto3" json:"pubkeys,omitempty"`
 	// The reason is exited, slashed, withdrawn or operator. From PoolLevel on it can also be foreign,
-	// and from RevocationLevel on canceled.
+	// from RevocationLevel on canceled, and from ReturnLevel on consolidated or unregistered.
 	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	// What was seen, or the operator's explanation.
 	Detail string `protobuf:"bytes,3,opt,name=detail,proto3" json:"detail,omitempty"`
@@ -7760,7 +7793,9 @@ type Validator struct {
 	Index                uint64 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`
 	EffectiveBalanceGwei uint64 `protobuf:"varint,4,opt,name=effective_balance_gwei,json=effectiveBalanceGwei,proto3" json:"effective_balance_gwei,omitempty"`
 	// The withdrawal credentials are set only if they differ from those that the state knows.
-	Credentials   []byte `protobuf:"bytes,5,opt,name=credentials,proto3" json:"credentials,omitempty"`
+	Credentials []byte `protobuf:"bytes,5,opt,name=credentials,proto3" json:"credentials,omitempty"`
+	// The key and the VRF root that the validator has from Izar on, if it has registered them.
+	IzarKey       *PQRequest `protobuf:"bytes,6,opt,name=izar_key,json=izarKey,proto3" json:"izar_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7826,6 +7861,13 @@ func (x *Validator) GetEffectiveBalanceGwei() uint64 {
 func (x *Validator) GetCredentials() []byte {
 	if x != nil {
 		return x.Credentials
+	}
+	return nil
+}
+
+func (x *Validator) GetIzarKey() *PQRequest {
+	if x != nil {
+		return x.IzarKey
 	}
 	return nil
 }
@@ -8488,6 +8530,7 @@ type Record struct {
 	//	*Record_PqKey
 	//	*Record_PqValidator
 	//	*Record_PqChain
+	//	*Record_EmptyPod
 	Record        isRecord_Record `protobuf_oneof:"record"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -8872,6 +8915,15 @@ func (x *Record) GetPqChain() *PQChain {
 	return nil
 }
 
+func (x *Record) GetEmptyPod() *EmptyPod {
+	if x != nil {
+		if x, ok := x.Record.(*Record_EmptyPod); ok {
+			return x.EmptyPod
+		}
+	}
+	return nil
+}
+
 type isRecord_Record interface {
 	isRecord_Record()
 }
@@ -9028,6 +9080,10 @@ type Record_PqChain struct {
 	PqChain *PQChain `protobuf:"bytes,102,opt,name=pq_chain,json=pqChain,proto3,oneof"`
 }
 
+type Record_EmptyPod struct {
+	EmptyPod *EmptyPod `protobuf:"bytes,103,opt,name=empty_pod,json=emptyPod,proto3,oneof"`
+}
+
 func (*Record_Header) isRecord_Record() {}
 
 func (*Record_Meta) isRecord_Record() {}
@@ -9103,6 +9159,8 @@ func (*Record_PqKey) isRecord_Record() {}
 func (*Record_PqValidator) isRecord_Record() {}
 
 func (*Record_PqChain) isRecord_Record() {}
+
+func (*Record_EmptyPod) isRecord_Record() {}
 
 type Header struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -9241,6 +9299,8 @@ type Meta struct {
 	// The highest value that a confirmation for keystores has taken from highest_justified. A signer
 	// outside the cluster may have voted with it as its source.
 	FormerJustified uint64 `protobuf:"varint,24,opt,name=former_justified,json=formerJustified,proto3" json:"former_justified,omitempty"`
+	// It is set once a beacon node has shown a block of the Izar fork.
+	Izar *Izar `protobuf:"bytes,25,opt,name=izar,proto3" json:"izar,omitempty"`
 	// The data keys and their use.
 	Seal *SealState `protobuf:"bytes,30,opt,name=seal,proto3" json:"seal,omitempty"`
 	// The hash of the audit record before the oldest kept one. It is empty if there was no such
@@ -9458,6 +9518,13 @@ func (x *Meta) GetFormerJustified() uint64 {
 		return x.FormerJustified
 	}
 	return 0
+}
+
+func (x *Meta) GetIzar() *Izar {
+	if x != nil {
+		return x.Izar
+	}
+	return nil
 }
 
 func (x *Meta) GetSeal() *SealState {
@@ -12451,8 +12518,8 @@ type Key struct {
 	// The pod ("namespace/name") that had the key last, while no pod has it. It is set from
 	// DefaultsLevel on.
 	FormerHolder string `protobuf:"bytes,50,opt,name=former_holder,json=formerHolder,proto3" json:"former_holder,omitempty"`
-	// Why the key is retired: exited, slashed, withdrawn, foreign, restored, canceled,
-	// operator or exported.
+	// Why the key is retired: exited, slashed, withdrawn, consolidated, unregistered, foreign,
+	// restored, canceled, operator or exported.
 	// Invariant: it is set exactly if the key is retired.
 	RetiredReason string `protobuf:"bytes,9,opt,name=retired_reason,json=retiredReason,proto3" json:"retired_reason,omitempty"`
 	// What was seen, or the operator's explanation. For an exported key it is the ID of the export.
@@ -14772,8 +14839,11 @@ type StakeOperation struct {
 	// The amount of a top-up or withdrawal.
 	AmountGwei uint64 `protobuf:"varint,4,opt,name=amount_gwei,json=amountGwei,proto3" json:"amount_gwei,omitempty"`
 	// A request of EIP-8483, and the contract that takes it.
-	PqRequest     *PQRequest `protobuf:"bytes,5,opt,name=pq_request,json=pqRequest,proto3" json:"pq_request,omitempty"`
-	Contract      []byte     `protobuf:"bytes,6,opt,name=contract,proto3" json:"contract,omitempty"`
+	PqRequest *PQRequest `protobuf:"bytes,5,opt,name=pq_request,json=pqRequest,proto3" json:"pq_request,omitempty"`
+	Contract  []byte     `protobuf:"bytes,6,opt,name=contract,proto3" json:"contract,omitempty"`
+	// From Izar on, a request names validators by their post-quantum keys of 40 bytes.
+	IzarKey       []byte `protobuf:"bytes,7,opt,name=izar_key,json=izarKey,proto3" json:"izar_key,omitempty"`
+	IzarTarget    []byte `protobuf:"bytes,8,opt,name=izar_target,json=izarTarget,proto3" json:"izar_target,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14846,6 +14916,20 @@ func (x *StakeOperation) GetPqRequest() *PQRequest {
 func (x *StakeOperation) GetContract() []byte {
 	if x != nil {
 		return x.Contract
+	}
+	return nil
+}
+
+func (x *StakeOperation) GetIzarKey() []byte {
+	if x != nil {
+		return x.IzarKey
+	}
+	return nil
+}
+
+func (x *StakeOperation) GetIzarTarget() []byte {
+	if x != nil {
+		return x.IzarTarget
 	}
 	return nil
 }
@@ -18796,6 +18880,10 @@ type PQKey struct {
 	Requested bool `protobuf:"varint,12,opt,name=requested,proto3" json:"requested,omitempty"`
 	// The validator has another key now.
 	Replaced bool `protobuf:"varint,13,opt,name=replaced,proto3" json:"replaced,omitempty"`
+	// The end of an imported history, if the leaves of slot 0 begin there (pq_leaves.go).
+	LeafBase uint64 `protobuf:"varint,14,opt,name=leaf_base,json=leafBase,proto3" json:"leaf_base,omitempty"`
+	// The pod whose latest request for keystores has got this key.
+	Holder *Pod `protobuf:"bytes,15,opt,name=holder,proto3" json:"holder,omitempty"`
 	// The ID of its validator's latest export, if that export has included this key. An import of
 	// this key clears it.
 	ExportId string `protobuf:"bytes,20,opt,name=export_id,json=exportId,proto3" json:"export_id,omitempty"`
@@ -18931,6 +19019,20 @@ func (x *PQKey) GetReplaced() bool {
 		return x.Replaced
 	}
 	return false
+}
+
+func (x *PQKey) GetLeafBase() uint64 {
+	if x != nil {
+		return x.LeafBase
+	}
+	return 0
+}
+
+func (x *PQKey) GetHolder() *Pod {
+	if x != nil {
+		return x.Holder
+	}
+	return nil
 }
 
 func (x *PQKey) GetExportId() string {
@@ -19237,7 +19339,9 @@ type PQValidator struct {
 	// What the finalized beacon state has.
 	Registered *PQRequest `protobuf:"bytes,4,opt,name=registered,proto3" json:"registered,omitempty"`
 	// What the beacon chain shows about a validator that is the target of a consolidation.
-	AsTarget      *PQTarget `protobuf:"bytes,5,opt,name=as_target,json=asTarget,proto3" json:"as_target,omitempty"`
+	AsTarget *PQTarget `protobuf:"bytes,5,opt,name=as_target,json=asTarget,proto3" json:"as_target,omitempty"`
+	// The key and the VRF root that the validator has from Izar on.
+	IzarKey       *PQRequest `protobuf:"bytes,6,opt,name=izar_key,json=izarKey,proto3" json:"izar_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -19303,6 +19407,13 @@ func (x *PQValidator) GetRegistered() *PQRequest {
 func (x *PQValidator) GetAsTarget() *PQTarget {
 	if x != nil {
 		return x.AsTarget
+	}
+	return nil
+}
+
+func (x *PQValidator) GetIzarKey() *PQRequest {
+	if x != nil {
+		return x.IzarKey
 	}
 	return nil
 }
@@ -19685,7 +19796,9 @@ type ImportPQKey struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Key   *PQKey                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	// The caller has a valid proof at key.proof_leaf. Otherwise the state machine chooses that leaf.
-	HasProof      bool `protobuf:"varint,2,opt,name=has_proof,json=hasProof,proto3" json:"has_proof,omitempty"`
+	HasProof bool `protobuf:"varint,2,opt,name=has_proof,json=hasProof,proto3" json:"has_proof,omitempty"`
+	// The present slot, or 0 if it is unknown.
+	Slot          uint64 `protobuf:"varint,3,opt,name=slot,proto3" json:"slot,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -19732,6 +19845,13 @@ func (x *ImportPQKey) GetHasProof() bool {
 		return x.HasProof
 	}
 	return false
+}
+
+func (x *ImportPQKey) GetSlot() uint64 {
+	if x != nil {
+		return x.Slot
+	}
+	return 0
 }
 
 // StorePQTrees completes a key whose caches and proof the leader has checked.
@@ -19966,6 +20086,203 @@ func (x *ObservePQRequests) GetChain() *PQChain {
 	return nil
 }
 
+// LeafTime is the time at which post-quantum keys are disclosed. It decides their first leaves.
+type LeafTime struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Slot  uint64                 `protobuf:"varint,1,opt,name=slot,proto3" json:"slot,omitempty"`
+	Epoch uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	// No cluster has disclosed a key before this slot.
+	EarliestSlot  uint64 `protobuf:"varint,3,opt,name=earliest_slot,json=earliestSlot,proto3" json:"earliest_slot,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LeafTime) Reset() {
+	*x = LeafTime{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[202]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LeafTime) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LeafTime) ProtoMessage() {}
+
+func (x *LeafTime) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[202]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LeafTime.ProtoReflect.Descriptor instead.
+func (*LeafTime) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{202}
+}
+
+func (x *LeafTime) GetSlot() uint64 {
+	if x != nil {
+		return x.Slot
+	}
+	return 0
+}
+
+func (x *LeafTime) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *LeafTime) GetEarliestSlot() uint64 {
+	if x != nil {
+		return x.EarliestSlot
+	}
+	return 0
+}
+
+// ObserveIzar records that the Izar fork has begun. Without the fork, it records that no beacon
+// node has it any more.
+type ObserveIzar struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Izar          *Izar                  `protobuf:"bytes,1,opt,name=izar,proto3" json:"izar,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ObserveIzar) Reset() {
+	*x = ObserveIzar{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[203]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ObserveIzar) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ObserveIzar) ProtoMessage() {}
+
+func (x *ObserveIzar) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[203]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ObserveIzar.ProtoReflect.Descriptor instead.
+func (*ObserveIzar) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{203}
+}
+
+func (x *ObserveIzar) GetIzar() *Izar {
+	if x != nil {
+		return x.Izar
+	}
+	return nil
+}
+
+type Izar struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Izar) Reset() {
+	*x = Izar{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[204]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Izar) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Izar) ProtoMessage() {}
+
+func (x *Izar) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[204]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Izar.ProtoReflect.Descriptor instead.
+func (*Izar) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{204}
+}
+
+func (x *Izar) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+// EmptyPod is a pod that has no validator left after Izar, and so no key that could sign.
+type EmptyPod struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Pod           *Pod                   `protobuf:"bytes,1,opt,name=pod,proto3" json:"pod,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EmptyPod) Reset() {
+	*x = EmptyPod{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[205]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EmptyPod) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EmptyPod) ProtoMessage() {}
+
+func (x *EmptyPod) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[205]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EmptyPod.ProtoReflect.Descriptor instead.
+func (*EmptyPod) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{205}
+}
+
+func (x *EmptyPod) GetPod() *Pod {
+	if x != nil {
+		return x.Pod
+	}
+	return nil
+}
+
 type AllowExits_Exit struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Pubkey []byte                 `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
@@ -19981,7 +20298,7 @@ type AllowExits_Exit struct {
 
 func (x *AllowExits_Exit) Reset() {
 	*x = AllowExits_Exit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[202]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19993,7 +20310,7 @@ func (x *AllowExits_Exit) String() string {
 func (*AllowExits_Exit) ProtoMessage() {}
 
 func (x *AllowExits_Exit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[202]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20051,7 +20368,7 @@ type ObserveActivity_Finding struct {
 
 func (x *ObserveActivity_Finding) Reset() {
 	*x = ObserveActivity_Finding{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[203]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20063,7 +20380,7 @@ func (x *ObserveActivity_Finding) String() string {
 func (*ObserveActivity_Finding) ProtoMessage() {}
 
 func (x *ObserveActivity_Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[203]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20170,7 +20487,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
 	"\x13fsm/fsmpb/fsm.proto\x12\x11keysteward.fsm.v1\x1a google/protobuf/descriptor.proto\"?\n" +
 	"\x05Batch\x126\n" +
-	"\bcommands\x18\x01 \x03(\v2\x1a.keysteward.fsm.v1.CommandR\bcommands\"\xa83\n" +
+	"\bcommands\x18\x01 \x03(\v2\x1a.keysteward.fsm.v1.CommandR\bcommands\"\xee3\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x04R\asession\x121\n" +
@@ -20281,7 +20598,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x0eimport_p_q_key\x18\xad\x02 \x01(\v2\x1e.keysteward.fsm.v1.ImportPQKeyH\x00R\vimportPQKey\x12I\n" +
 	"\x0fstore_p_q_trees\x18\xae\x02 \x01(\v2\x1f.keysteward.fsm.v1.StorePQTreesH\x00R\fstorePQTrees\x12R\n" +
 	"\x12issue_p_q_requests\x18\xaf\x02 \x01(\v2\".keysteward.fsm.v1.IssuePQRequestsH\x00R\x0fissuePQRequests\x12X\n" +
-	"\x14observe_p_q_requests\x18\xb0\x02 \x01(\v2$.keysteward.fsm.v1.ObservePQRequestsH\x00R\x11observePQRequestsB\x06\n" +
+	"\x14observe_p_q_requests\x18\xb0\x02 \x01(\v2$.keysteward.fsm.v1.ObservePQRequestsH\x00R\x11observePQRequests\x12D\n" +
+	"\fobserve_izar\x18\xb1\x02 \x01(\v2\x1e.keysteward.fsm.v1.ObserveIzarH\x00R\vobserveIzarB\x06\n" +
 	"\x04body\"\x85\x02\n" +
 	"\n" +
 	"AllowExits\x128\n" +
@@ -20455,7 +20773,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\vInstallSeed\x12\x16\n" +
 	"\x06sealed\x18\x01 \x01(\fR\x06sealed\x12 \n" +
 	"\vfingerprint\x18\x02 \x01(\tR\vfingerprint\x12\"\n" +
-	"\tgenerated\x18\x03 \x01(\bB\x04\x80\xb5\x18\x0fR\tgenerated\"\x9c\x02\n" +
+	"\tgenerated\x18\x03 \x01(\bB\x04\x80\xb5\x18\x0fR\tgenerated\"\xe2\x02\n" +
 	"\bAllocate\x12(\n" +
 	"\x03pod\x18\x01 \x01(\v2\x16.keysteward.fsm.v1.PodR\x03pod\x12\x12\n" +
 	"\x04keys\x18\x02 \x01(\rR\x04keys\x12\x1a\n" +
@@ -20466,7 +20784,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x04pool\x18\f \x01(\tB\x04\x80\xb5\x18\x05R\x04pool\x12#\n" +
 	"\n" +
 	"cannot_pay\x18\r \x01(\bB\x04\x80\xb5\x18\x0fR\tcannotPay\x12)\n" +
-	"\raccepts_fewer\x18\x0e \x01(\bB\x04\x80\xb5\x18\x0fR\facceptsFewer\"\xdd\x01\n" +
+	"\raccepts_fewer\x18\x0e \x01(\bB\x04\x80\xb5\x18\x0fR\facceptsFewer\x12D\n" +
+	"\fpost_quantum\x18\x0f \x01(\v2\x1b.keysteward.fsm.v1.LeafTimeB\x04\x80\xb5\x18\x0fR\vpostQuantum\"\xdd\x01\n" +
 	"\aRelease\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x10\n" +
 	"\x03pod\x18\x02 \x01(\tR\x03pod\x12\x14\n" +
@@ -20636,14 +20955,15 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\amissing\x18\x02 \x03(\fR\amissing\"<\n" +
 	"\fWaiveDeposit\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x14\n" +
-	"\x05fence\x18\x02 \x01(\x04R\x05fence\"\x9a\x01\n" +
+	"\x05fence\x18\x02 \x01(\x04R\x05fence\"\xda\x01\n" +
 	"\n" +
 	"ExportKeys\x12\x18\n" +
 	"\apubkeys\x18\x01 \x03(\fR\apubkeys\x12\x1b\n" +
 	"\texport_id\x18\x02 \x01(\tR\bexportId\x12\x14\n" +
 	"\x05force\x18\x03 \x01(\bR\x05force\x12\x14\n" +
 	"\x05again\x18\x04 \x01(\bR\x05again\x12)\n" +
-	"\rpq_parameters\x18\x05 \x03(\fB\x04\x80\xb5\x18\x0fR\fpqParameters\"X\n" +
+	"\rpq_parameters\x18\x05 \x03(\fB\x04\x80\xb5\x18\x0fR\fpqParameters\x12>\n" +
+	"\tleaf_time\x18\x06 \x01(\v2\x1b.keysteward.fsm.v1.LeafTimeB\x04\x80\xb5\x18\x0fR\bleafTime\"X\n" +
 	"\tEraseKeys\x12\x1e\n" +
 	"\apubkeys\x18\x01 \x03(\fB\x04\x80\xb5\x18\rR\apubkeys\x12+\n" +
 	"\x0eopened_exports\x18\x02 \x03(\tB\x04\x80\xb5\x18\rR\ropenedExports\"j\n" +
@@ -20668,13 +20988,14 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x11ObserveValidators\x12<\n" +
 	"\n" +
 	"validators\x18\x01 \x03(\v2\x1c.keysteward.fsm.v1.ValidatorR\n" +
-	"validators\"\xaf\x01\n" +
+	"validators\"\xee\x01\n" +
 	"\tValidator\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x16\n" +
 	"\x06status\x18\x02 \x01(\tR\x06status\x12\x14\n" +
 	"\x05index\x18\x03 \x01(\x04R\x05index\x124\n" +
 	"\x16effective_balance_gwei\x18\x04 \x01(\x04R\x14effectiveBalanceGwei\x12&\n" +
-	"\vcredentials\x18\x05 \x01(\fB\x04\x80\xb5\x18\tR\vcredentials\"\x96\x01\n" +
+	"\vcredentials\x18\x05 \x01(\fB\x04\x80\xb5\x18\tR\vcredentials\x12=\n" +
+	"\bizar_key\x18\x06 \x01(\v2\x1c.keysteward.fsm.v1.PQRequestB\x04\x80\xb5\x18\x0fR\aizarKey\"\x96\x01\n" +
 	"\tAdoptKeys\x12\x1f\n" +
 	"\vfirst_index\x18\x01 \x01(\x04R\n" +
 	"firstIndex\x125\n" +
@@ -20724,7 +21045,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"next_nonce\x18\x03 \x01(\x04R\tnextNonce\x12!\n" +
 	"\fblock_number\x18\x04 \x01(\x04R\vblockNumber\"?\n" +
 	"\bSeeFinal\x123\n" +
-	"\x05block\x18\x01 \x01(\v2\x1d.keysteward.fsm.v1.FinalBlockR\x05block\"\xa0\x12\n" +
+	"\x05block\x18\x01 \x01(\v2\x1d.keysteward.fsm.v1.FinalBlockR\x05block\"\xdc\x12\n" +
 	"\x06Record\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x19.keysteward.fsm.v1.HeaderH\x00R\x06header\x12-\n" +
 	"\x04meta\x18\x02 \x01(\v2\x17.keysteward.fsm.v1.MetaH\x00R\x04meta\x123\n" +
@@ -20770,13 +21091,14 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\rreturn_window\x18b \x01(\v2\x1f.keysteward.fsm.v1.ReturnWindowH\x00R\freturnWindow\x121\n" +
 	"\x06pq_key\x18d \x01(\v2\x18.keysteward.fsm.v1.PQKeyH\x00R\x05pqKey\x12C\n" +
 	"\fpq_validator\x18e \x01(\v2\x1e.keysteward.fsm.v1.PQValidatorH\x00R\vpqValidator\x127\n" +
-	"\bpq_chain\x18f \x01(\v2\x1a.keysteward.fsm.v1.PQChainH\x00R\apqChainB\b\n" +
+	"\bpq_chain\x18f \x01(\v2\x1a.keysteward.fsm.v1.PQChainH\x00R\apqChain\x12:\n" +
+	"\tempty_pod\x18g \x01(\v2\x1b.keysteward.fsm.v1.EmptyPodH\x00R\bemptyPodB\b\n" +
 	"\x06record\" \n" +
 	"\x06Header\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\";\n" +
 	"\aTrailer\x12\x18\n" +
 	"\arecords\x18\x01 \x01(\x04R\arecords\x12\x16\n" +
-	"\x06sha256\x18\x02 \x01(\fR\x06sha256\"\xb1\f\n" +
+	"\x06sha256\x18\x02 \x01(\fR\x06sha256\"\xde\f\n" +
 	"\x04Meta\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x18\n" +
@@ -20806,7 +21128,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"finalBlock\x124\n" +
 	"\anetwork\x18\x16 \x01(\v2\x1a.keysteward.fsm.v1.NetworkR\anetwork\x12+\n" +
 	"\x11highest_justified\x18\x17 \x01(\x04R\x10highestJustified\x12)\n" +
-	"\x10former_justified\x18\x18 \x01(\x04R\x0fformerJustified\x120\n" +
+	"\x10former_justified\x18\x18 \x01(\x04R\x0fformerJustified\x12+\n" +
+	"\x04izar\x18\x19 \x01(\v2\x17.keysteward.fsm.v1.IzarR\x04izar\x120\n" +
 	"\x04seal\x18\x1e \x01(\v2\x1c.keysteward.fsm.v1.SealStateR\x04seal\x12!\n" +
 	"\faudit_anchor\x18( \x01(\fR\vauditAnchor\x12\x1d\n" +
 	"\n" +
@@ -21334,7 +21657,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x12PendingWithdrawals\x12\x12\n" +
 	"\x04gwei\x18\x01 \x01(\x04R\x04gwei\x12\x1d\n" +
 	"\n" +
-	"last_epoch\x18\x02 \x01(\x04R\tlastEpoch\"\x89\x03\n" +
+	"last_epoch\x18\x02 \x01(\x04R\tlastEpoch\"\xd1\x03\n" +
 	"\x0eStakeOperation\x12:\n" +
 	"\x04kind\x18\x01 \x01(\x0e2&.keysteward.fsm.v1.StakeOperation.KindR\x04kind\x12\x16\n" +
 	"\x06pubkey\x18\x02 \x01(\fR\x06pubkey\x12\x16\n" +
@@ -21343,7 +21666,10 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"amountGwei\x12A\n" +
 	"\n" +
 	"pq_request\x18\x05 \x01(\v2\x1c.keysteward.fsm.v1.PQRequestB\x04\x80\xb5\x18\x0fR\tpqRequest\x12 \n" +
-	"\bcontract\x18\x06 \x01(\fB\x04\x80\xb5\x18\x0fR\bcontract\"\x84\x01\n" +
+	"\bcontract\x18\x06 \x01(\fB\x04\x80\xb5\x18\x0fR\bcontract\x12\x1f\n" +
+	"\bizar_key\x18\a \x01(\fB\x04\x80\xb5\x18\x0fR\aizarKey\x12%\n" +
+	"\vizar_target\x18\b \x01(\fB\x04\x80\xb5\x18\x0fR\n" +
+	"izarTarget\"\x84\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vKIND_TOP_UP\x10\x01\x12\x13\n" +
@@ -21763,7 +22089,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"generation\x12\x1e\n" +
 	"\n" +
 	"references\x18\x04 \x03(\tR\n" +
-	"references\"\xd5\x05\n" +
+	"references\"\xae\x06\n" +
 	"\x05PQKey\x12\"\n" +
 	"\tparameter\x18\x01 \x01(\fB\x04\x80\xb5\x18\x0fR\tparameter\x12\x1c\n" +
 	"\x06pubkey\x18\x02 \x01(\fB\x04\x80\xb5\x18\x0fR\x06pubkey\x12\x1c\n" +
@@ -21782,6 +22108,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x05trees\x18\v \x01(\v2\x1a.keysteward.fsm.v1.PQTreesB\x04\x80\xb5\x18\x0fR\x05trees\x12\"\n" +
 	"\trequested\x18\f \x01(\bB\x04\x80\xb5\x18\x0fR\trequested\x12 \n" +
 	"\breplaced\x18\r \x01(\bB\x04\x80\xb5\x18\x0fR\breplaced\x12!\n" +
+	"\tleaf_base\x18\x0e \x01(\x04B\x04\x80\xb5\x18\x0fR\bleafBase\x124\n" +
+	"\x06holder\x18\x0f \x01(\v2\x16.keysteward.fsm.v1.PodB\x04\x80\xb5\x18\x0fR\x06holder\x12!\n" +
 	"\texport_id\x18\x14 \x01(\tB\x04\x80\xb5\x18\x0fR\bexportId\x12)\n" +
 	"\rerasure_steps\x18\x15 \x01(\rB\x04\x80\xb5\x18\x0fR\ferasureSteps\x120\n" +
 	"\x11erased_in_restore\x18\x16 \x01(\x04B\x04\x80\xb5\x18\x0fR\x0ferasedInRestore\x12\x18\n" +
@@ -21808,7 +22136,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"public_key\x18\x01 \x01(\fB\x04\x80\xb5\x18\x0fR\tpublicKey\x12\x1f\n" +
 	"\bvrf_root\x18\x02 \x01(\fB\x04\x80\xb5\x18\x0fR\avrfRoot\x12-\n" +
 	"\x0fsweep_threshold\x18\x03 \x01(\rB\x04\x80\xb5\x18\x0fR\x0esweepThreshold\x12\x1c\n" +
-	"\x06target\x18\x04 \x01(\fB\x04\x80\xb5\x18\x0fR\x06target\"\xad\x02\n" +
+	"\x06target\x18\x04 \x01(\fB\x04\x80\xb5\x18\x0fR\x06target\"\xec\x02\n" +
 	"\vPQValidator\x12\x1c\n" +
 	"\x06pubkey\x18\x01 \x01(\fB\x04\x80\xb5\x18\x0fR\x06pubkey\x12@\n" +
 	"\x06issued\x18\x02 \x01(\v2\".keysteward.fsm.v1.IssuedPQRequestB\x04\x80\xb5\x18\x0fR\x06issued\x12:\n" +
@@ -21816,7 +22144,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
 	"registered\x18\x04 \x01(\v2\x1c.keysteward.fsm.v1.PQRequestB\x04\x80\xb5\x18\x0fR\n" +
 	"registered\x12>\n" +
-	"\tas_target\x18\x05 \x01(\v2\x1b.keysteward.fsm.v1.PQTargetB\x04\x80\xb5\x18\x0fR\basTarget\"\x94\x02\n" +
+	"\tas_target\x18\x05 \x01(\v2\x1b.keysteward.fsm.v1.PQTargetB\x04\x80\xb5\x18\x0fR\basTarget\x12=\n" +
+	"\bizar_key\x18\x06 \x01(\v2\x1c.keysteward.fsm.v1.PQRequestB\x04\x80\xb5\x18\x0fR\aizarKey\"\x94\x02\n" +
 	"\x0fIssuedPQRequest\x12<\n" +
 	"\arequest\x18\x01 \x01(\v2\x1c.keysteward.fsm.v1.PQRequestB\x04\x80\xb5\x18\x0fR\arequest\x12\x1d\n" +
 	"\awall_ms\x18\x02 \x01(\x03B\x04\x80\xb5\x18\x0fR\x06wallMs\x12'\n" +
@@ -21846,10 +22175,11 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\rstate_wall_ms\x18\x05 \x01(\x03B\x04\x80\xb5\x18\x0fR\vstateWallMs\x123\n" +
 	"\x12overruled_contract\x18\x06 \x01(\fB\x04\x80\xb5\x18\x0fR\x11overruledContract\"B\n" +
 	"\fAssignPQKeys\x122\n" +
-	"\x04keys\x18\x01 \x03(\v2\x18.keysteward.fsm.v1.PQKeyB\x04\x80\xb5\x18\x0fR\x04keys\"b\n" +
+	"\x04keys\x18\x01 \x03(\v2\x18.keysteward.fsm.v1.PQKeyB\x04\x80\xb5\x18\x0fR\x04keys\"|\n" +
 	"\vImportPQKey\x120\n" +
 	"\x03key\x18\x01 \x01(\v2\x18.keysteward.fsm.v1.PQKeyB\x04\x80\xb5\x18\x0fR\x03key\x12!\n" +
-	"\thas_proof\x18\x02 \x01(\bB\x04\x80\xb5\x18\x0fR\bhasProof\"F\n" +
+	"\thas_proof\x18\x02 \x01(\bB\x04\x80\xb5\x18\x0fR\bhasProof\x12\x18\n" +
+	"\x04slot\x18\x03 \x01(\x04B\x04\x80\xb5\x18\x0fR\x04slot\"F\n" +
 	"\fStorePQTrees\x126\n" +
 	"\x05trees\x18\x01 \x01(\v2\x1a.keysteward.fsm.v1.PQTreesB\x04\x80\xb5\x18\x0fR\x05trees\"\xce\x01\n" +
 	"\x0fIssuePQRequests\x128\n" +
@@ -21865,7 +22195,17 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
 	"validators\x18\x01 \x03(\v2\x1e.keysteward.fsm.v1.PQValidatorB\x04\x80\xb5\x18\x0fR\n" +
 	"validators\x126\n" +
-	"\x05chain\x18\x02 \x01(\v2\x1a.keysteward.fsm.v1.PQChainB\x04\x80\xb5\x18\x0fR\x05chain*\xba\x01\n" +
+	"\x05chain\x18\x02 \x01(\v2\x1a.keysteward.fsm.v1.PQChainB\x04\x80\xb5\x18\x0fR\x05chain\"k\n" +
+	"\bLeafTime\x12\x18\n" +
+	"\x04slot\x18\x01 \x01(\x04B\x04\x80\xb5\x18\x0fR\x04slot\x12\x1a\n" +
+	"\x05epoch\x18\x02 \x01(\x04B\x04\x80\xb5\x18\x0fR\x05epoch\x12)\n" +
+	"\rearliest_slot\x18\x03 \x01(\x04B\x04\x80\xb5\x18\x0fR\fearliestSlot\"@\n" +
+	"\vObserveIzar\x121\n" +
+	"\x04izar\x18\x01 \x01(\v2\x17.keysteward.fsm.v1.IzarB\x04\x80\xb5\x18\x0fR\x04izar\"\"\n" +
+	"\x04Izar\x12\x1a\n" +
+	"\x05epoch\x18\x01 \x01(\x04B\x04\x80\xb5\x18\x0fR\x05epoch\":\n" +
+	"\bEmptyPod\x12.\n" +
+	"\x03pod\x18\x01 \x01(\v2\x16.keysteward.fsm.v1.PodB\x04\x80\xb5\x18\x0fR\x03pod*\xba\x01\n" +
 	"\x04Side\x12\x14\n" +
 	"\x10SIDE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fSIDE_NEITHER\x10\x01\x12\x11\n" +
@@ -21964,7 +22304,7 @@ func file_fsm_fsmpb_fsm_proto_rawDescGZIP() []byte {
 }
 
 var file_fsm_fsmpb_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 26)
-var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 215)
+var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 219)
 var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(Side)(0),                             // 0: keysteward.fsm.v1.Side
 	(Payment)(0),                          // 1: keysteward.fsm.v1.Payment
@@ -22194,21 +22534,25 @@ var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(*IssuePQRequests)(nil),               // 225: keysteward.fsm.v1.IssuePQRequests
 	(*PQOrder)(nil),                       // 226: keysteward.fsm.v1.PQOrder
 	(*ObservePQRequests)(nil),             // 227: keysteward.fsm.v1.ObservePQRequests
-	(*AllowExits_Exit)(nil),               // 228: keysteward.fsm.v1.AllowExits.Exit
-	(*ObserveActivity_Finding)(nil),       // 229: keysteward.fsm.v1.ObserveActivity.Finding
-	nil,                                   // 230: keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
-	nil,                                   // 231: keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	nil,                                   // 232: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	nil,                                   // 233: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	nil,                                   // 234: keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
-	nil,                                   // 235: keysteward.fsm.v1.CloudSettings.LabelsEntry
-	nil,                                   // 236: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	nil,                                   // 237: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	nil,                                   // 238: keysteward.fsm.v1.CloudSettings.AnnotationsEntry
-	nil,                                   // 239: keysteward.fsm.v1.Identities.UsersEntry
-	nil,                                   // 240: keysteward.fsm.v1.ClusterQuota.HardEntry
-	(*descriptorpb.FieldOptions)(nil),     // 241: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 242: google.protobuf.EnumValueOptions
+	(*LeafTime)(nil),                      // 228: keysteward.fsm.v1.LeafTime
+	(*ObserveIzar)(nil),                   // 229: keysteward.fsm.v1.ObserveIzar
+	(*Izar)(nil),                          // 230: keysteward.fsm.v1.Izar
+	(*EmptyPod)(nil),                      // 231: keysteward.fsm.v1.EmptyPod
+	(*AllowExits_Exit)(nil),               // 232: keysteward.fsm.v1.AllowExits.Exit
+	(*ObserveActivity_Finding)(nil),       // 233: keysteward.fsm.v1.ObserveActivity.Finding
+	nil,                                   // 234: keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
+	nil,                                   // 235: keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	nil,                                   // 236: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	nil,                                   // 237: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	nil,                                   // 238: keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
+	nil,                                   // 239: keysteward.fsm.v1.CloudSettings.LabelsEntry
+	nil,                                   // 240: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	nil,                                   // 241: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	nil,                                   // 242: keysteward.fsm.v1.CloudSettings.AnnotationsEntry
+	nil,                                   // 243: keysteward.fsm.v1.Identities.UsersEntry
+	nil,                                   // 244: keysteward.fsm.v1.ClusterQuota.HardEntry
+	(*descriptorpb.FieldOptions)(nil),     // 245: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 246: google.protobuf.EnumValueOptions
 }
 var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	27,  // 0: keysteward.fsm.v1.Batch.commands:type_name -> keysteward.fsm.v1.Command
@@ -22299,253 +22643,263 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	224, // 85: keysteward.fsm.v1.Command.store_p_q_trees:type_name -> keysteward.fsm.v1.StorePQTrees
 	225, // 86: keysteward.fsm.v1.Command.issue_p_q_requests:type_name -> keysteward.fsm.v1.IssuePQRequests
 	227, // 87: keysteward.fsm.v1.Command.observe_p_q_requests:type_name -> keysteward.fsm.v1.ObservePQRequests
-	228, // 88: keysteward.fsm.v1.AllowExits.exits:type_name -> keysteward.fsm.v1.AllowExits.Exit
-	124, // 89: keysteward.fsm.v1.PutPool.settings:type_name -> keysteward.fsm.v1.PoolSettings
-	102, // 90: keysteward.fsm.v1.RegisterOffers.keys:type_name -> keysteward.fsm.v1.FoundKey
-	102, // 91: keysteward.fsm.v1.ObserveOffers.found:type_name -> keysteward.fsm.v1.FoundKey
-	129, // 92: keysteward.fsm.v1.SetPoolPod.pod:type_name -> keysteward.fsm.v1.PoolPod
-	145, // 93: keysteward.fsm.v1.AllocateToSigner.pod:type_name -> keysteward.fsm.v1.Pod
-	43,  // 94: keysteward.fsm.v1.DecideSignatures.requests:type_name -> keysteward.fsm.v1.SigningRequest
-	40,  // 95: keysteward.fsm.v1.SetNetwork.network:type_name -> keysteward.fsm.v1.Network
-	152, // 96: keysteward.fsm.v1.SigningRequest.block:type_name -> keysteward.fsm.v1.SignedBlock
-	153, // 97: keysteward.fsm.v1.SigningRequest.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
-	44,  // 98: keysteward.fsm.v1.SigningRequest.signers:type_name -> keysteward.fsm.v1.KeysOfPod
-	145, // 99: keysteward.fsm.v1.KeysOfPod.pod:type_name -> keysteward.fsm.v1.Pod
-	150, // 100: keysteward.fsm.v1.ImportHistory.histories:type_name -> keysteward.fsm.v1.SigningHistory
-	50,  // 101: keysteward.fsm.v1.Checkpoint.confirmed:type_name -> keysteward.fsm.v1.Mark
-	144, // 102: keysteward.fsm.v1.CreateToken.token:type_name -> keysteward.fsm.v1.Token
-	141, // 103: keysteward.fsm.v1.SetMember.member:type_name -> keysteward.fsm.v1.Member
-	12,  // 104: keysteward.fsm.v1.UpdateKeyring.change:type_name -> keysteward.fsm.v1.UpdateKeyring.Change
-	64,  // 105: keysteward.fsm.v1.Reseal.records:type_name -> keysteward.fsm.v1.Resealed
-	145, // 106: keysteward.fsm.v1.Allocate.pod:type_name -> keysteward.fsm.v1.Pod
-	148, // 107: keysteward.fsm.v1.Release.proof:type_name -> keysteward.fsm.v1.Proof
-	69,  // 108: keysteward.fsm.v1.ObservePods.pods:type_name -> keysteward.fsm.v1.PodObservation
-	13,  // 109: keysteward.fsm.v1.PodObservation.kind:type_name -> keysteward.fsm.v1.PodObservation.Kind
-	145, // 110: keysteward.fsm.v1.PodObservation.pod:type_name -> keysteward.fsm.v1.Pod
-	148, // 111: keysteward.fsm.v1.PodObservation.proof:type_name -> keysteward.fsm.v1.Proof
-	145, // 112: keysteward.fsm.v1.RenewLease.pod:type_name -> keysteward.fsm.v1.Pod
-	159, // 113: keysteward.fsm.v1.OpenAccount.account:type_name -> keysteward.fsm.v1.Account
-	74,  // 114: keysteward.fsm.v1.SignDeposits.deposits:type_name -> keysteward.fsm.v1.SignedDeposit
-	157, // 115: keysteward.fsm.v1.SignedDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
-	76,  // 116: keysteward.fsm.v1.ObserveDeposits.observations:type_name -> keysteward.fsm.v1.Observation
-	14,  // 117: keysteward.fsm.v1.Observation.kind:type_name -> keysteward.fsm.v1.Observation.Kind
-	163, // 118: keysteward.fsm.v1.SetDepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	161, // 119: keysteward.fsm.v1.StopAccount.stop:type_name -> keysteward.fsm.v1.Stop
-	157, // 120: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
-	84,  // 121: keysteward.fsm.v1.ImportKeys.keys:type_name -> keysteward.fsm.v1.ImportedKey
-	148, // 122: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
-	229, // 123: keysteward.fsm.v1.ObserveActivity.active:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
-	229, // 124: keysteward.fsm.v1.ObserveActivity.quiet:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
-	15,  // 125: keysteward.fsm.v1.PauseTarget.scope:type_name -> keysteward.fsm.v1.PauseTarget.Scope
-	87,  // 126: keysteward.fsm.v1.Pause.target:type_name -> keysteward.fsm.v1.PauseTarget
-	16,  // 127: keysteward.fsm.v1.Pause.cause:type_name -> keysteward.fsm.v1.Pause.Cause
-	17,  // 128: keysteward.fsm.v1.Pause.block:type_name -> keysteward.fsm.v1.Pause.Block
-	145, // 129: keysteward.fsm.v1.Pause.pods:type_name -> keysteward.fsm.v1.Pod
-	87,  // 130: keysteward.fsm.v1.PauseSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
-	87,  // 131: keysteward.fsm.v1.ResumeSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
-	100, // 132: keysteward.fsm.v1.ObserveValidators.validators:type_name -> keysteward.fsm.v1.Validator
-	138, // 133: keysteward.fsm.v1.AdoptKeys.search:type_name -> keysteward.fsm.v1.SeedSearch
-	102, // 134: keysteward.fsm.v1.AdoptKeys.found:type_name -> keysteward.fsm.v1.FoundKey
-	140, // 135: keysteward.fsm.v1.FoundKey.stake:type_name -> keysteward.fsm.v1.Stake
-	102, // 136: keysteward.fsm.v1.AdoptMoreKeys.found:type_name -> keysteward.fsm.v1.FoundKey
-	148, // 137: keysteward.fsm.v1.ConfirmRestore.proof:type_name -> keysteward.fsm.v1.Proof
-	139, // 138: keysteward.fsm.v1.SeeFinal.block:type_name -> keysteward.fsm.v1.FinalBlock
-	111, // 139: keysteward.fsm.v1.Record.header:type_name -> keysteward.fsm.v1.Header
-	113, // 140: keysteward.fsm.v1.Record.meta:type_name -> keysteward.fsm.v1.Meta
-	141, // 141: keysteward.fsm.v1.Record.member:type_name -> keysteward.fsm.v1.Member
-	143, // 142: keysteward.fsm.v1.Record.secret:type_name -> keysteward.fsm.v1.Secret
-	146, // 143: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
-	147, // 144: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
-	149, // 145: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
-	156, // 146: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
-	159, // 147: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
-	162, // 148: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
-	164, // 149: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
-	112, // 150: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
-	144, // 151: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
-	187, // 152: keysteward.fsm.v1.Record.suspension:type_name -> keysteward.fsm.v1.Suspension
-	188, // 153: keysteward.fsm.v1.Record.person_mark:type_name -> keysteward.fsm.v1.PersonMark
-	172, // 154: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
-	201, // 155: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
-	135, // 156: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
-	150, // 157: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
-	154, // 158: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
-	155, // 159: keysteward.fsm.v1.Record.remote_pod:type_name -> keysteward.fsm.v1.RemotePod
-	88,  // 160: keysteward.fsm.v1.Record.pause:type_name -> keysteward.fsm.v1.Pause
-	165, // 161: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
-	115, // 162: keysteward.fsm.v1.Record.pool:type_name -> keysteward.fsm.v1.Pool
-	127, // 163: keysteward.fsm.v1.Record.deposit_terms:type_name -> keysteward.fsm.v1.DepositTerms
-	128, // 164: keysteward.fsm.v1.Record.offer:type_name -> keysteward.fsm.v1.Offer
-	129, // 165: keysteward.fsm.v1.Record.pool_pod:type_name -> keysteward.fsm.v1.PoolPod
-	117, // 166: keysteward.fsm.v1.Record.last_move:type_name -> keysteward.fsm.v1.LastMove
-	121, // 167: keysteward.fsm.v1.Record.counted_exit:type_name -> keysteward.fsm.v1.CountedExit
-	122, // 168: keysteward.fsm.v1.Record.submitted_exit:type_name -> keysteward.fsm.v1.SubmittedExit
-	123, // 169: keysteward.fsm.v1.Record.observed_credentials:type_name -> keysteward.fsm.v1.ObservedCredentials
-	95,  // 170: keysteward.fsm.v1.Record.erasure:type_name -> keysteward.fsm.v1.Erasure
-	96,  // 171: keysteward.fsm.v1.Record.undone_import:type_name -> keysteward.fsm.v1.UndoneImport
-	118, // 172: keysteward.fsm.v1.Record.lost_keys:type_name -> keysteward.fsm.v1.LostKeys
-	119, // 173: keysteward.fsm.v1.Record.return_window:type_name -> keysteward.fsm.v1.ReturnWindow
-	212, // 174: keysteward.fsm.v1.Record.pq_key:type_name -> keysteward.fsm.v1.PQKey
-	217, // 175: keysteward.fsm.v1.Record.pq_validator:type_name -> keysteward.fsm.v1.PQValidator
-	221, // 176: keysteward.fsm.v1.Record.pq_chain:type_name -> keysteward.fsm.v1.PQChain
-	138, // 177: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
-	139, // 178: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
-	40,  // 179: keysteward.fsm.v1.Meta.network:type_name -> keysteward.fsm.v1.Network
-	136, // 180: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
-	50,  // 181: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
-	130, // 182: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
-	134, // 183: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
-	114, // 184: keysteward.fsm.v1.Meta.offers:type_name -> keysteward.fsm.v1.Offers
-	124, // 185: keysteward.fsm.v1.Pool.settings:type_name -> keysteward.fsm.v1.PoolSettings
-	116, // 186: keysteward.fsm.v1.Pool.disputed:type_name -> keysteward.fsm.v1.DisputedPool
-	124, // 187: keysteward.fsm.v1.DisputedPool.backup:type_name -> keysteward.fsm.v1.PoolSettings
-	124, // 188: keysteward.fsm.v1.DisputedPool.discarded:type_name -> keysteward.fsm.v1.PoolSettings
-	145, // 189: keysteward.fsm.v1.LostKeys.pod:type_name -> keysteward.fsm.v1.Pod
-	145, // 190: keysteward.fsm.v1.ReturnWindow.pod:type_name -> keysteward.fsm.v1.Pod
-	125, // 191: keysteward.fsm.v1.PoolSettings.bidding:type_name -> keysteward.fsm.v1.Bidding
-	126, // 192: keysteward.fsm.v1.Bidding.builders:type_name -> keysteward.fsm.v1.Builder
-	145, // 193: keysteward.fsm.v1.PoolPod.pod:type_name -> keysteward.fsm.v1.Pod
-	18,  // 194: keysteward.fsm.v1.PoolPod.state:type_name -> keysteward.fsm.v1.PoolPod.State
-	19,  // 195: keysteward.fsm.v1.PoolPod.work:type_name -> keysteward.fsm.v1.PoolPod.Work
-	132, // 196: keysteward.fsm.v1.Restore.gaps:type_name -> keysteward.fsm.v1.IndexRange
-	131, // 197: keysteward.fsm.v1.Restore.dropped_choices:type_name -> keysteward.fsm.v1.Choice
-	137, // 198: keysteward.fsm.v1.SealState.versions:type_name -> keysteward.fsm.v1.DataKeyUse
-	142, // 199: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
-	2,   // 200: keysteward.fsm.v1.Key.state:type_name -> keysteward.fsm.v1.KeyState
-	145, // 201: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
-	148, // 202: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
-	140, // 203: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
-	3,   // 204: keysteward.fsm.v1.Key.deposit_check:type_name -> keysteward.fsm.v1.DepositCheck
-	145, // 205: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
-	20,  // 206: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
-	21,  // 207: keysteward.fsm.v1.Proof.check:type_name -> keysteward.fsm.v1.Proof.Check
-	145, // 208: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
-	4,   // 209: keysteward.fsm.v1.Allocation.state:type_name -> keysteward.fsm.v1.AllocationState
-	148, // 210: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
-	152, // 211: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
-	153, // 212: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
-	151, // 213: keysteward.fsm.v1.SigningHistory.source_bound:type_name -> keysteward.fsm.v1.SourceBound
-	151, // 214: keysteward.fsm.v1.SigningHistory.outside_bound:type_name -> keysteward.fsm.v1.SourceBound
-	145, // 215: keysteward.fsm.v1.RemotePod.pod:type_name -> keysteward.fsm.v1.Pod
-	5,   // 216: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
-	157, // 217: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
-	158, // 218: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
-	161, // 219: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
-	160, // 220: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
-	163, // 221: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	51,  // 222: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
-	167, // 223: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	22,  // 224: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
-	157, // 225: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
-	6,   // 226: keysteward.fsm.v1.StakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
-	166, // 227: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
-	23,  // 228: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
-	216, // 229: keysteward.fsm.v1.StakeOperation.pq_request:type_name -> keysteward.fsm.v1.PQRequest
-	167, // 230: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	166, // 231: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
-	157, // 232: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
-	22,  // 233: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
-	22,  // 234: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
-	6,   // 235: keysteward.fsm.v1.FinishStakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
-	173, // 236: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
-	174, // 237: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
-	176, // 238: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
-	179, // 239: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
-	194, // 240: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
-	195, // 241: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
-	196, // 242: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
-	197, // 243: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
-	190, // 244: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
-	198, // 245: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
-	199, // 246: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
-	200, // 247: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
-	171, // 248: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
-	171, // 249: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
-	175, // 250: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
-	171, // 251: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
-	177, // 252: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
-	7,   // 253: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	230, // 254: keysteward.fsm.v1.KubernetesCluster.kept_namespaces:type_name -> keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
-	177, // 255: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
-	7,   // 256: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	171, // 257: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
-	231, // 258: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	191, // 259: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	232, // 260: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	233, // 261: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	234, // 262: keysteward.fsm.v1.LogicalCloud.annotations:type_name -> keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
-	185, // 263: keysteward.fsm.v1.LogicalCloud.identities:type_name -> keysteward.fsm.v1.Identities
-	8,   // 264: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
-	182, // 265: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
-	192, // 266: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
-	193, // 267: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
-	181, // 268: keysteward.fsm.v1.LogicalCloud.disputed:type_name -> keysteward.fsm.v1.DisputedCloud
-	180, // 269: keysteward.fsm.v1.LogicalCloud.namespace_grants:type_name -> keysteward.fsm.v1.NamespaceGrants
-	195, // 270: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
-	196, // 271: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
-	183, // 272: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
-	235, // 273: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
-	184, // 274: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
-	191, // 275: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	236, // 276: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	237, // 277: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	238, // 278: keysteward.fsm.v1.CloudSettings.annotations:type_name -> keysteward.fsm.v1.CloudSettings.AnnotationsEntry
-	186, // 279: keysteward.fsm.v1.CloudUser.identity:type_name -> keysteward.fsm.v1.Identity
-	239, // 280: keysteward.fsm.v1.Identities.users:type_name -> keysteward.fsm.v1.Identities.UsersEntry
-	192, // 281: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	171, // 282: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
-	171, // 283: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
-	171, // 284: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
-	240, // 285: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
-	171, // 286: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	171, // 287: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
-	171, // 288: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	171, // 289: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
-	10,  // 290: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
-	11,  // 291: keysteward.fsm.v1.Certificate.namespace_outcome:type_name -> keysteward.fsm.v1.NamespaceOutcome
-	172, // 292: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
-	9,   // 293: keysteward.fsm.v1.PutObject.namespace_choice:type_name -> keysteward.fsm.v1.NamespaceChoice
-	172, // 294: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
-	24,  // 295: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
-	205, // 296: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	9,   // 297: keysteward.fsm.v1.ActOnCloud.namespace_choice:type_name -> keysteward.fsm.v1.NamespaceChoice
-	192, // 298: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	207, // 299: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	207, // 300: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	209, // 301: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
-	25,  // 302: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
-	11,  // 303: keysteward.fsm.v1.CertificateObservation.namespace_outcome:type_name -> keysteward.fsm.v1.NamespaceOutcome
-	7,   // 304: keysteward.fsm.v1.IdentifyCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	213, // 305: keysteward.fsm.v1.PQKey.account:type_name -> keysteward.fsm.v1.PQAccount
-	214, // 306: keysteward.fsm.v1.PQKey.used_leaves:type_name -> keysteward.fsm.v1.LeafRange
-	215, // 307: keysteward.fsm.v1.PQKey.trees:type_name -> keysteward.fsm.v1.PQTrees
-	218, // 308: keysteward.fsm.v1.PQValidator.issued:type_name -> keysteward.fsm.v1.IssuedPQRequest
-	219, // 309: keysteward.fsm.v1.PQValidator.sent:type_name -> keysteward.fsm.v1.SentPQRequest
-	216, // 310: keysteward.fsm.v1.PQValidator.registered:type_name -> keysteward.fsm.v1.PQRequest
-	220, // 311: keysteward.fsm.v1.PQValidator.as_target:type_name -> keysteward.fsm.v1.PQTarget
-	216, // 312: keysteward.fsm.v1.IssuedPQRequest.request:type_name -> keysteward.fsm.v1.PQRequest
-	216, // 313: keysteward.fsm.v1.IssuedPQRequest.in_file:type_name -> keysteward.fsm.v1.PQRequest
-	216, // 314: keysteward.fsm.v1.IssuedPQRequest.replaced:type_name -> keysteward.fsm.v1.PQRequest
-	216, // 315: keysteward.fsm.v1.SentPQRequest.request:type_name -> keysteward.fsm.v1.PQRequest
-	212, // 316: keysteward.fsm.v1.AssignPQKeys.keys:type_name -> keysteward.fsm.v1.PQKey
-	212, // 317: keysteward.fsm.v1.ImportPQKey.key:type_name -> keysteward.fsm.v1.PQKey
-	215, // 318: keysteward.fsm.v1.StorePQTrees.trees:type_name -> keysteward.fsm.v1.PQTrees
-	226, // 319: keysteward.fsm.v1.IssuePQRequests.orders:type_name -> keysteward.fsm.v1.PQOrder
-	216, // 320: keysteward.fsm.v1.PQOrder.request:type_name -> keysteward.fsm.v1.PQRequest
-	217, // 321: keysteward.fsm.v1.ObservePQRequests.validators:type_name -> keysteward.fsm.v1.PQValidator
-	221, // 322: keysteward.fsm.v1.ObservePQRequests.chain:type_name -> keysteward.fsm.v1.PQChain
-	186, // 323: keysteward.fsm.v1.Identities.UsersEntry.value:type_name -> keysteward.fsm.v1.Identity
-	241, // 324: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
-	241, // 325: keysteward.fsm.v1.side:extendee -> google.protobuf.FieldOptions
-	241, // 326: keysteward.fsm.v1.payment:extendee -> google.protobuf.FieldOptions
-	242, // 327: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	0,   // 328: keysteward.fsm.v1.side:type_name -> keysteward.fsm.v1.Side
-	1,   // 329: keysteward.fsm.v1.payment:type_name -> keysteward.fsm.v1.Payment
-	330, // [330:330] is the sub-list for method output_type
-	330, // [330:330] is the sub-list for method input_type
-	328, // [328:330] is the sub-list for extension type_name
-	324, // [324:328] is the sub-list for extension extendee
-	0,   // [0:324] is the sub-list for field type_name
+	229, // 88: keysteward.fsm.v1.Command.observe_izar:type_name -> keysteward.fsm.v1.ObserveIzar
+	232, // 89: keysteward.fsm.v1.AllowExits.exits:type_name -> keysteward.fsm.v1.AllowExits.Exit
+	124, // 90: keysteward.fsm.v1.PutPool.settings:type_name -> keysteward.fsm.v1.PoolSettings
+	102, // 91: keysteward.fsm.v1.RegisterOffers.keys:type_name -> keysteward.fsm.v1.FoundKey
+	102, // 92: keysteward.fsm.v1.ObserveOffers.found:type_name -> keysteward.fsm.v1.FoundKey
+	129, // 93: keysteward.fsm.v1.SetPoolPod.pod:type_name -> keysteward.fsm.v1.PoolPod
+	145, // 94: keysteward.fsm.v1.AllocateToSigner.pod:type_name -> keysteward.fsm.v1.Pod
+	43,  // 95: keysteward.fsm.v1.DecideSignatures.requests:type_name -> keysteward.fsm.v1.SigningRequest
+	40,  // 96: keysteward.fsm.v1.SetNetwork.network:type_name -> keysteward.fsm.v1.Network
+	152, // 97: keysteward.fsm.v1.SigningRequest.block:type_name -> keysteward.fsm.v1.SignedBlock
+	153, // 98: keysteward.fsm.v1.SigningRequest.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
+	44,  // 99: keysteward.fsm.v1.SigningRequest.signers:type_name -> keysteward.fsm.v1.KeysOfPod
+	145, // 100: keysteward.fsm.v1.KeysOfPod.pod:type_name -> keysteward.fsm.v1.Pod
+	150, // 101: keysteward.fsm.v1.ImportHistory.histories:type_name -> keysteward.fsm.v1.SigningHistory
+	50,  // 102: keysteward.fsm.v1.Checkpoint.confirmed:type_name -> keysteward.fsm.v1.Mark
+	144, // 103: keysteward.fsm.v1.CreateToken.token:type_name -> keysteward.fsm.v1.Token
+	141, // 104: keysteward.fsm.v1.SetMember.member:type_name -> keysteward.fsm.v1.Member
+	12,  // 105: keysteward.fsm.v1.UpdateKeyring.change:type_name -> keysteward.fsm.v1.UpdateKeyring.Change
+	64,  // 106: keysteward.fsm.v1.Reseal.records:type_name -> keysteward.fsm.v1.Resealed
+	145, // 107: keysteward.fsm.v1.Allocate.pod:type_name -> keysteward.fsm.v1.Pod
+	228, // 108: keysteward.fsm.v1.Allocate.post_quantum:type_name -> keysteward.fsm.v1.LeafTime
+	148, // 109: keysteward.fsm.v1.Release.proof:type_name -> keysteward.fsm.v1.Proof
+	69,  // 110: keysteward.fsm.v1.ObservePods.pods:type_name -> keysteward.fsm.v1.PodObservation
+	13,  // 111: keysteward.fsm.v1.PodObservation.kind:type_name -> keysteward.fsm.v1.PodObservation.Kind
+	145, // 112: keysteward.fsm.v1.PodObservation.pod:type_name -> keysteward.fsm.v1.Pod
+	148, // 113: keysteward.fsm.v1.PodObservation.proof:type_name -> keysteward.fsm.v1.Proof
+	145, // 114: keysteward.fsm.v1.RenewLease.pod:type_name -> keysteward.fsm.v1.Pod
+	159, // 115: keysteward.fsm.v1.OpenAccount.account:type_name -> keysteward.fsm.v1.Account
+	74,  // 116: keysteward.fsm.v1.SignDeposits.deposits:type_name -> keysteward.fsm.v1.SignedDeposit
+	157, // 117: keysteward.fsm.v1.SignedDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
+	76,  // 118: keysteward.fsm.v1.ObserveDeposits.observations:type_name -> keysteward.fsm.v1.Observation
+	14,  // 119: keysteward.fsm.v1.Observation.kind:type_name -> keysteward.fsm.v1.Observation.Kind
+	163, // 120: keysteward.fsm.v1.SetDepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	161, // 121: keysteward.fsm.v1.StopAccount.stop:type_name -> keysteward.fsm.v1.Stop
+	157, // 122: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
+	84,  // 123: keysteward.fsm.v1.ImportKeys.keys:type_name -> keysteward.fsm.v1.ImportedKey
+	148, // 124: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
+	233, // 125: keysteward.fsm.v1.ObserveActivity.active:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
+	233, // 126: keysteward.fsm.v1.ObserveActivity.quiet:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
+	15,  // 127: keysteward.fsm.v1.PauseTarget.scope:type_name -> keysteward.fsm.v1.PauseTarget.Scope
+	87,  // 128: keysteward.fsm.v1.Pause.target:type_name -> keysteward.fsm.v1.PauseTarget
+	16,  // 129: keysteward.fsm.v1.Pause.cause:type_name -> keysteward.fsm.v1.Pause.Cause
+	17,  // 130: keysteward.fsm.v1.Pause.block:type_name -> keysteward.fsm.v1.Pause.Block
+	145, // 131: keysteward.fsm.v1.Pause.pods:type_name -> keysteward.fsm.v1.Pod
+	87,  // 132: keysteward.fsm.v1.PauseSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
+	87,  // 133: keysteward.fsm.v1.ResumeSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
+	228, // 134: keysteward.fsm.v1.ExportKeys.leaf_time:type_name -> keysteward.fsm.v1.LeafTime
+	100, // 135: keysteward.fsm.v1.ObserveValidators.validators:type_name -> keysteward.fsm.v1.Validator
+	216, // 136: keysteward.fsm.v1.Validator.izar_key:type_name -> keysteward.fsm.v1.PQRequest
+	138, // 137: keysteward.fsm.v1.AdoptKeys.search:type_name -> keysteward.fsm.v1.SeedSearch
+	102, // 138: keysteward.fsm.v1.AdoptKeys.found:type_name -> keysteward.fsm.v1.FoundKey
+	140, // 139: keysteward.fsm.v1.FoundKey.stake:type_name -> keysteward.fsm.v1.Stake
+	102, // 140: keysteward.fsm.v1.AdoptMoreKeys.found:type_name -> keysteward.fsm.v1.FoundKey
+	148, // 141: keysteward.fsm.v1.ConfirmRestore.proof:type_name -> keysteward.fsm.v1.Proof
+	139, // 142: keysteward.fsm.v1.SeeFinal.block:type_name -> keysteward.fsm.v1.FinalBlock
+	111, // 143: keysteward.fsm.v1.Record.header:type_name -> keysteward.fsm.v1.Header
+	113, // 144: keysteward.fsm.v1.Record.meta:type_name -> keysteward.fsm.v1.Meta
+	141, // 145: keysteward.fsm.v1.Record.member:type_name -> keysteward.fsm.v1.Member
+	143, // 146: keysteward.fsm.v1.Record.secret:type_name -> keysteward.fsm.v1.Secret
+	146, // 147: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
+	147, // 148: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
+	149, // 149: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
+	156, // 150: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
+	159, // 151: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
+	162, // 152: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
+	164, // 153: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
+	112, // 154: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
+	144, // 155: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
+	187, // 156: keysteward.fsm.v1.Record.suspension:type_name -> keysteward.fsm.v1.Suspension
+	188, // 157: keysteward.fsm.v1.Record.person_mark:type_name -> keysteward.fsm.v1.PersonMark
+	172, // 158: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
+	201, // 159: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
+	135, // 160: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
+	150, // 161: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
+	154, // 162: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
+	155, // 163: keysteward.fsm.v1.Record.remote_pod:type_name -> keysteward.fsm.v1.RemotePod
+	88,  // 164: keysteward.fsm.v1.Record.pause:type_name -> keysteward.fsm.v1.Pause
+	165, // 165: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
+	115, // 166: keysteward.fsm.v1.Record.pool:type_name -> keysteward.fsm.v1.Pool
+	127, // 167: keysteward.fsm.v1.Record.deposit_terms:type_name -> keysteward.fsm.v1.DepositTerms
+	128, // 168: keysteward.fsm.v1.Record.offer:type_name -> keysteward.fsm.v1.Offer
+	129, // 169: keysteward.fsm.v1.Record.pool_pod:type_name -> keysteward.fsm.v1.PoolPod
+	117, // 170: keysteward.fsm.v1.Record.last_move:type_name -> keysteward.fsm.v1.LastMove
+	121, // 171: keysteward.fsm.v1.Record.counted_exit:type_name -> keysteward.fsm.v1.CountedExit
+	122, // 172: keysteward.fsm.v1.Record.submitted_exit:type_name -> keysteward.fsm.v1.SubmittedExit
+	123, // 173: keysteward.fsm.v1.Record.observed_credentials:type_name -> keysteward.fsm.v1.ObservedCredentials
+	95,  // 174: keysteward.fsm.v1.Record.erasure:type_name -> keysteward.fsm.v1.Erasure
+	96,  // 175: keysteward.fsm.v1.Record.undone_import:type_name -> keysteward.fsm.v1.UndoneImport
+	118, // 176: keysteward.fsm.v1.Record.lost_keys:type_name -> keysteward.fsm.v1.LostKeys
+	119, // 177: keysteward.fsm.v1.Record.return_window:type_name -> keysteward.fsm.v1.ReturnWindow
+	212, // 178: keysteward.fsm.v1.Record.pq_key:type_name -> keysteward.fsm.v1.PQKey
+	217, // 179: keysteward.fsm.v1.Record.pq_validator:type_name -> keysteward.fsm.v1.PQValidator
+	221, // 180: keysteward.fsm.v1.Record.pq_chain:type_name -> keysteward.fsm.v1.PQChain
+	231, // 181: keysteward.fsm.v1.Record.empty_pod:type_name -> keysteward.fsm.v1.EmptyPod
+	138, // 182: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
+	139, // 183: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
+	40,  // 184: keysteward.fsm.v1.Meta.network:type_name -> keysteward.fsm.v1.Network
+	230, // 185: keysteward.fsm.v1.Meta.izar:type_name -> keysteward.fsm.v1.Izar
+	136, // 186: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
+	50,  // 187: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
+	130, // 188: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
+	134, // 189: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
+	114, // 190: keysteward.fsm.v1.Meta.offers:type_name -> keysteward.fsm.v1.Offers
+	124, // 191: keysteward.fsm.v1.Pool.settings:type_name -> keysteward.fsm.v1.PoolSettings
+	116, // 192: keysteward.fsm.v1.Pool.disputed:type_name -> keysteward.fsm.v1.DisputedPool
+	124, // 193: keysteward.fsm.v1.DisputedPool.backup:type_name -> keysteward.fsm.v1.PoolSettings
+	124, // 194: keysteward.fsm.v1.DisputedPool.discarded:type_name -> keysteward.fsm.v1.PoolSettings
+	145, // 195: keysteward.fsm.v1.LostKeys.pod:type_name -> keysteward.fsm.v1.Pod
+	145, // 196: keysteward.fsm.v1.ReturnWindow.pod:type_name -> keysteward.fsm.v1.Pod
+	125, // 197: keysteward.fsm.v1.PoolSettings.bidding:type_name -> keysteward.fsm.v1.Bidding
+	126, // 198: keysteward.fsm.v1.Bidding.builders:type_name -> keysteward.fsm.v1.Builder
+	145, // 199: keysteward.fsm.v1.PoolPod.pod:type_name -> keysteward.fsm.v1.Pod
+	18,  // 200: keysteward.fsm.v1.PoolPod.state:type_name -> keysteward.fsm.v1.PoolPod.State
+	19,  // 201: keysteward.fsm.v1.PoolPod.work:type_name -> keysteward.fsm.v1.PoolPod.Work
+	132, // 202: keysteward.fsm.v1.Restore.gaps:type_name -> keysteward.fsm.v1.IndexRange
+	131, // 203: keysteward.fsm.v1.Restore.dropped_choices:type_name -> keysteward.fsm.v1.Choice
+	137, // 204: keysteward.fsm.v1.SealState.versions:type_name -> keysteward.fsm.v1.DataKeyUse
+	142, // 205: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
+	2,   // 206: keysteward.fsm.v1.Key.state:type_name -> keysteward.fsm.v1.KeyState
+	145, // 207: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
+	148, // 208: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
+	140, // 209: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
+	3,   // 210: keysteward.fsm.v1.Key.deposit_check:type_name -> keysteward.fsm.v1.DepositCheck
+	145, // 211: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
+	20,  // 212: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
+	21,  // 213: keysteward.fsm.v1.Proof.check:type_name -> keysteward.fsm.v1.Proof.Check
+	145, // 214: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
+	4,   // 215: keysteward.fsm.v1.Allocation.state:type_name -> keysteward.fsm.v1.AllocationState
+	148, // 216: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
+	152, // 217: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
+	153, // 218: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
+	151, // 219: keysteward.fsm.v1.SigningHistory.source_bound:type_name -> keysteward.fsm.v1.SourceBound
+	151, // 220: keysteward.fsm.v1.SigningHistory.outside_bound:type_name -> keysteward.fsm.v1.SourceBound
+	145, // 221: keysteward.fsm.v1.RemotePod.pod:type_name -> keysteward.fsm.v1.Pod
+	5,   // 222: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
+	157, // 223: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
+	158, // 224: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
+	161, // 225: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
+	160, // 226: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
+	163, // 227: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	51,  // 228: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
+	167, // 229: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	22,  // 230: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
+	157, // 231: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
+	6,   // 232: keysteward.fsm.v1.StakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
+	166, // 233: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	23,  // 234: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
+	216, // 235: keysteward.fsm.v1.StakeOperation.pq_request:type_name -> keysteward.fsm.v1.PQRequest
+	167, // 236: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	166, // 237: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	157, // 238: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
+	22,  // 239: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
+	22,  // 240: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
+	6,   // 241: keysteward.fsm.v1.FinishStakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
+	173, // 242: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
+	174, // 243: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
+	176, // 244: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
+	179, // 245: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
+	194, // 246: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
+	195, // 247: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
+	196, // 248: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
+	197, // 249: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
+	190, // 250: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
+	198, // 251: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
+	199, // 252: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
+	200, // 253: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
+	171, // 254: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
+	171, // 255: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
+	175, // 256: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
+	171, // 257: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
+	177, // 258: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	7,   // 259: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	234, // 260: keysteward.fsm.v1.KubernetesCluster.kept_namespaces:type_name -> keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
+	177, // 261: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	7,   // 262: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	171, // 263: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
+	235, // 264: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	191, // 265: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	236, // 266: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	237, // 267: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	238, // 268: keysteward.fsm.v1.LogicalCloud.annotations:type_name -> keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
+	185, // 269: keysteward.fsm.v1.LogicalCloud.identities:type_name -> keysteward.fsm.v1.Identities
+	8,   // 270: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
+	182, // 271: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
+	192, // 272: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
+	193, // 273: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
+	181, // 274: keysteward.fsm.v1.LogicalCloud.disputed:type_name -> keysteward.fsm.v1.DisputedCloud
+	180, // 275: keysteward.fsm.v1.LogicalCloud.namespace_grants:type_name -> keysteward.fsm.v1.NamespaceGrants
+	195, // 276: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
+	196, // 277: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
+	183, // 278: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
+	239, // 279: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
+	184, // 280: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
+	191, // 281: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	240, // 282: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	241, // 283: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	242, // 284: keysteward.fsm.v1.CloudSettings.annotations:type_name -> keysteward.fsm.v1.CloudSettings.AnnotationsEntry
+	186, // 285: keysteward.fsm.v1.CloudUser.identity:type_name -> keysteward.fsm.v1.Identity
+	243, // 286: keysteward.fsm.v1.Identities.users:type_name -> keysteward.fsm.v1.Identities.UsersEntry
+	192, // 287: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	171, // 288: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
+	171, // 289: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
+	171, // 290: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
+	244, // 291: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
+	171, // 292: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	171, // 293: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
+	171, // 294: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	171, // 295: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
+	10,  // 296: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
+	11,  // 297: keysteward.fsm.v1.Certificate.namespace_outcome:type_name -> keysteward.fsm.v1.NamespaceOutcome
+	172, // 298: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
+	9,   // 299: keysteward.fsm.v1.PutObject.namespace_choice:type_name -> keysteward.fsm.v1.NamespaceChoice
+	172, // 300: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
+	24,  // 301: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
+	205, // 302: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	9,   // 303: keysteward.fsm.v1.ActOnCloud.namespace_choice:type_name -> keysteward.fsm.v1.NamespaceChoice
+	192, // 304: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	207, // 305: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	207, // 306: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	209, // 307: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
+	25,  // 308: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
+	11,  // 309: keysteward.fsm.v1.CertificateObservation.namespace_outcome:type_name -> keysteward.fsm.v1.NamespaceOutcome
+	7,   // 310: keysteward.fsm.v1.IdentifyCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	213, // 311: keysteward.fsm.v1.PQKey.account:type_name -> keysteward.fsm.v1.PQAccount
+	214, // 312: keysteward.fsm.v1.PQKey.used_leaves:type_name -> keysteward.fsm.v1.LeafRange
+	215, // 313: keysteward.fsm.v1.PQKey.trees:type_name -> keysteward.fsm.v1.PQTrees
+	145, // 314: keysteward.fsm.v1.PQKey.holder:type_name -> keysteward.fsm.v1.Pod
+	218, // 315: keysteward.fsm.v1.PQValidator.issued:type_name -> keysteward.fsm.v1.IssuedPQRequest
+	219, // 316: keysteward.fsm.v1.PQValidator.sent:type_name -> keysteward.fsm.v1.SentPQRequest
+	216, // 317: keysteward.fsm.v1.PQValidator.registered:type_name -> keysteward.fsm.v1.PQRequest
+	220, // 318: keysteward.fsm.v1.PQValidator.as_target:type_name -> keysteward.fsm.v1.PQTarget
+	216, // 319: keysteward.fsm.v1.PQValidator.izar_key:type_name -> keysteward.fsm.v1.PQRequest
+	216, // 320: keysteward.fsm.v1.IssuedPQRequest.request:type_name -> keysteward.fsm.v1.PQRequest
+	216, // 321: keysteward.fsm.v1.IssuedPQRequest.in_file:type_name -> keysteward.fsm.v1.PQRequest
+	216, // 322: keysteward.fsm.v1.IssuedPQRequest.replaced:type_name -> keysteward.fsm.v1.PQRequest
+	216, // 323: keysteward.fsm.v1.SentPQRequest.request:type_name -> keysteward.fsm.v1.PQRequest
+	212, // 324: keysteward.fsm.v1.AssignPQKeys.keys:type_name -> keysteward.fsm.v1.PQKey
+	212, // 325: keysteward.fsm.v1.ImportPQKey.key:type_name -> keysteward.fsm.v1.PQKey
+	215, // 326: keysteward.fsm.v1.StorePQTrees.trees:type_name -> keysteward.fsm.v1.PQTrees
+	226, // 327: keysteward.fsm.v1.IssuePQRequests.orders:type_name -> keysteward.fsm.v1.PQOrder
+	216, // 328: keysteward.fsm.v1.PQOrder.request:type_name -> keysteward.fsm.v1.PQRequest
+	217, // 329: keysteward.fsm.v1.ObservePQRequests.validators:type_name -> keysteward.fsm.v1.PQValidator
+	221, // 330: keysteward.fsm.v1.ObservePQRequests.chain:type_name -> keysteward.fsm.v1.PQChain
+	230, // 331: keysteward.fsm.v1.ObserveIzar.izar:type_name -> keysteward.fsm.v1.Izar
+	145, // 332: keysteward.fsm.v1.EmptyPod.pod:type_name -> keysteward.fsm.v1.Pod
+	186, // 333: keysteward.fsm.v1.Identities.UsersEntry.value:type_name -> keysteward.fsm.v1.Identity
+	245, // 334: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
+	245, // 335: keysteward.fsm.v1.side:extendee -> google.protobuf.FieldOptions
+	245, // 336: keysteward.fsm.v1.payment:extendee -> google.protobuf.FieldOptions
+	246, // 337: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	0,   // 338: keysteward.fsm.v1.side:type_name -> keysteward.fsm.v1.Side
+	1,   // 339: keysteward.fsm.v1.payment:type_name -> keysteward.fsm.v1.Payment
+	340, // [340:340] is the sub-list for method output_type
+	340, // [340:340] is the sub-list for method input_type
+	338, // [338:340] is the sub-list for extension type_name
+	334, // [334:338] is the sub-list for extension extendee
+	0,   // [0:334] is the sub-list for field type_name
 }
 
 func init() { file_fsm_fsmpb_fsm_proto_init() }
@@ -22640,6 +22994,7 @@ func file_fsm_fsmpb_fsm_proto_init() {
 		(*Command_StorePQTrees)(nil),
 		(*Command_IssuePQRequests)(nil),
 		(*Command_ObservePQRequests)(nil),
+		(*Command_ObserveIzar)(nil),
 	}
 	file_fsm_fsmpb_fsm_proto_msgTypes[84].OneofWrappers = []any{
 		(*Record_Header)(nil),
@@ -22680,6 +23035,7 @@ func file_fsm_fsmpb_fsm_proto_init() {
 		(*Record_PqKey)(nil),
 		(*Record_PqValidator)(nil),
 		(*Record_PqChain)(nil),
+		(*Record_EmptyPod)(nil),
 	}
 	file_fsm_fsmpb_fsm_proto_msgTypes[146].OneofWrappers = []any{
 		(*Object_Project)(nil),
@@ -22701,7 +23057,7 @@ func file_fsm_fsmpb_fsm_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_fsmpb_fsm_proto_rawDesc), len(file_fsm_fsmpb_fsm_proto_rawDesc)),
 			NumEnums:      26,
-			NumMessages:   215,
+			NumMessages:   219,
 			NumExtensions: 4,
 			NumServices:   0,
 		},

@@ -218,6 +218,16 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"lost-keys-changed":         "the lost keys of pod {pod} have changed: check them, and repeat the command",
 	"no-keys-left": "pod {pod} asks for {asked}, but has lost as many in pool {pool}, and lost keys are not " +
 		"replaced: remove the pod, or order new keys with keysteward keys clear-lost {pod} --pool {pool}",
+	"izar-deposit": "the Izar fork has ended deposits and top-ups through this deposit contract: " +
+		"the chain would at best refund one",
+	"izar-exit": "the Izar fork has ended signed exits: exit the validator through its withdrawal address, " +
+		"with keysteward deposits withdraw PUBLICKEY --exit",
+	"pq-key-ended": "the post-quantum key of key {key} has too few leaves or slots for a pod from slot {slot} on: " +
+		"before Izar, build and register a larger one",
+	"pq-leaves-ahead": "the post-quantum key of key {key} has used its leaves up to slot {slot}, but it is slot " +
+		"{present}: check the leader's clock, and otherwise wait for that slot, because a clock was ahead",
+	"pq-leaves-unknown": "the post-quantum key of key {key} was exported, and may have used leaves since: " +
+		"import its files with the newest history",
 	"pq-account-taken": "key {key} cannot have generation {generation} of post-quantum account {account}, " +
 		"which is already used: repeat the command",
 	"pq-account-wrong": "the plan gives key {key} the post-quantum account {account}, but its account is " +
