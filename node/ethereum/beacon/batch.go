@@ -2,11 +2,14 @@ package beacon
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -34,30 +37,30 @@ func nextBatch(view *fsm.View, from []byte, limit int) []*fsmpb.Key {
 // checkBatch reads the validators of one batch, records changes, and retires the keys of validators
 // that have exited or were slashed.
 func (c *Controller) checkBatch(ctx context.Context, s keystate.Session, keys []*fsmpb.Key) error {
-	head, err := c.readBatch(ctx, beaconapi.StateHead, keys)
+	head, err := c.readBatch(ctx, s.View(), beaconapi.StateHead, keys)
 	if err != nil {
 		return err
 	}
 	if err := c.recordStatus(ctx, s, keys, head); err != nil {
 		return err
 	}
-	if err := c.retireFrontRun(ctx, s, keys, head.byKey); err != nil {
+	if err := c.retireFrontRun(ctx, s, keys, head.Found); err != nil {
 		return err
 	}
-	ended := keysToRetire(keys, head.byKey)
+	ended := keysToRetire(keys, head.Found)
 	if len(ended) == 0 {
 		return nil
 	}
-	if !head.final {
-		head, err = c.readBatch(ctx, beaconapi.StateFinalized, ended)
+	if !head.IsFinal {
+		head, err = c.readBatch(ctx, s.View(), beaconapi.StateFinalized, ended)
 		if err != nil {
 			return err
 		}
 	}
-	if !head.final {
-		return c.retireByCheckpoint(ctx, s, keysToRetire(ended, head.byKey), head.byKey)
+	if !head.IsFinal {
+		return c.retireByCheckpoint(ctx, s, keysToRetire(ended, head.Found), head.Found)
 	}
-	return c.retire(ctx, s, ended, head.byKey)
+	return c.retire(ctx, s, ended, head.Found)
 }
 
 // retireFrontRun retires keys whose deposit was front-run: the validator's withdrawal credentials
@@ -75,7 +78,8 @@ func (c *Controller) retireFrontRun(
 		isFinal := d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_FINAL
 		onThisChain := d.GetChainId() == c.cfg.Network.ChainID
 		isRetired := k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED
-		if !isFinal || !onThisChain || k.GetReturned() || isRetired {
+		// A record of the Izar fork has no credentials that could be compared.
+		if !isFinal || !onThisChain || k.GetReturned() || isRetired || byKey[pubkey].Izar != nil {
 			continue
 		}
 		if actual.UnmarshalText([]byte(byKey[pubkey].Validator.WithdrawalCredentials)) != nil {
@@ -127,27 +131,27 @@ func keysToRetire(keys []*fsmpb.Key, byKey map[validator.PublicKey]beaconapi.Val
 	})
 }
 
-// recordStatus records the validators that have changed. If a key's validator is no longer on the
-// chain, its status is cleared.
+// recordStatus records the validators that have changed. If a key's validator is known to be no
+// longer on the chain, its status is cleared.
 func (c *Controller) recordStatus(
 	ctx context.Context,
 	s keystate.Session,
 	keys []*fsmpb.Key,
-	response batchResponse,
+	response keystate.Answer,
 ) error {
 	cmd := &fsmpb.ObserveValidators{}
 	view := s.View()
 	for _, k := range keys {
 		observed := &fsmpb.Validator{Pubkey: k.GetPubkey()}
-		switch v, found := response.byKey[validator.PublicKey(k.GetPubkey())]; {
+		switch v, found := response.Found[validator.PublicKey(k.GetPubkey())]; {
 		case found:
-			observed = keystate.Record(v, k.GetPubkey())
+			observed = keystate.Record(view, v, k.GetPubkey())
 			observed.Credentials = changedCredentials(view, k, v)
 			c.metrics.count(v.Status)
-		case response.unknown[validator.PublicKey(k.GetPubkey())]:
+		case response.Unknown[validator.PublicKey(k.GetPubkey())]:
 			continue
 		}
-		if hasChanged(k, observed) {
+		if hasChanged(view, k, observed) {
 			cmd.Validators = append(cmd.Validators, observed)
 		}
 	}
@@ -168,15 +172,20 @@ func (c *Controller) retire(
 	keys, syncDutyErr := c.withoutSyncDuty(ctx, keysToRetire(keys, byKey), byKey)
 	for _, k := range keys {
 		v := byKey[validator.PublicKey(k.GetPubkey())]
-		e := ending{retireReason(v), v.Status}
+		e := ending{cmp.Or(izarReason(s.View(), k, v), retireReason(v)), v.Status}
 		if ended[e] == nil {
 			order = append(order, e)
 		}
 		ended[e] = append(ended[e], k.GetPubkey())
-		c.log.Warn("validator exited or slashed: key retired", "pubkey", validator.PublicKey(k.GetPubkey()).String(),
-			"reason", e.reason, "status", e.status, "index", uint64(*v.Index), "was", k.GetState().String())
+		if !fsm.IsIzarReason(e.reason) {
+			c.log.Warn("validator exited or slashed: key retired", "pubkey", validator.PublicKey(k.GetPubkey()).String(),
+				"reason", e.reason, "status", e.status, "index", uint64(*v.Index), "was", k.GetState().String())
+		}
 	}
 	for _, e := range order {
+		if fsm.IsIzarReason(e.reason) {
+			c.log.Info("validators ended by Izar: keys retired", "keys", len(ended[e]), "reason", e.reason)
+		}
 		cmd := fsmpb.NewCommand(&fsmpb.RetireKeys{
 			Pubkeys: ended[e],
 			Reason:  e.reason,
@@ -224,20 +233,42 @@ func retireReason(v beaconapi.Validator) string {
 	return ""
 }
 
+// izarReason returns why the Izar fork has ended a validator, or "" if it has not. The balance shows
+// a consolidation, because the chain skips one that has become impossible. Once the balance may have
+// been paid out, only the request is left to go by.
+func izarReason(view *fsm.View, k *fsmpb.Key, v beaconapi.Validator) string {
+	const ejectionGwei = validator.ActivationGwei / 2
+	isLegacy := v.Izar != nil && v.Izar.Key == nil && !*v.Validator.Slashed
+	if !isLegacy || !view.IsAfterIzar() || uint64(*v.Validator.ExitEpoch) != view.Izar().GetEpoch() {
+		return ""
+	}
+	hasMoved := len(fsm.PQRequestOnChain(view.PQValidator(k.GetPubkey())).GetTarget()) > 0
+	if strings.HasPrefix(v.Status, "exited_") && v.Balance != nil {
+		hasMoved = uint64(*v.Balance) < ejectionGwei
+	}
+	if hasMoved {
+		return fsm.RetiredConsolidated
+	}
+	return fsm.RetiredUnregistered
+}
+
 // hasChanged reports whether the validator differs from what the state has recorded for its key.
-func hasChanged(k *fsmpb.Key, v *fsmpb.Validator) bool {
+func hasChanged(view *fsm.View, k *fsmpb.Key, v *fsmpb.Validator) bool {
 	return k.GetValidatorStatus() != v.GetStatus() || k.GetValidatorIndex() != v.GetIndex() ||
-		k.GetEffectiveBalanceGwei() != v.GetEffectiveBalanceGwei() || v.GetCredentials() != nil
+		k.GetEffectiveBalanceGwei() != v.GetEffectiveBalanceGwei() || v.GetCredentials() != nil ||
+		!proto.Equal(v.GetIzarKey(), view.PQValidator(k.GetPubkey()).GetIzarKey())
 }
 
 // changedCredentials returns the validator's withdrawal credentials if the state has to record
-// them, and nil otherwise.
+// them, and nil otherwise. From Izar on they cannot change, and the chain shows only their address.
 func changedCredentials(view *fsm.View, k *fsmpb.Key, v beaconapi.Validator) []byte {
 	var actual beaconapi.Bytes32
 	if !view.RecordsCredentials() || actual.UnmarshalText([]byte(v.Validator.WithdrawalCredentials)) != nil {
 		return nil
 	}
-	if bytes.Equal(actual[:], view.CurrentCredentials(k)) {
+	owner, hasOwner := validator.Credentials(actual).Address()
+	addsNothing := v.Izar != nil && (!hasOwner || bytes.Equal(owner[:], view.OwnerOf(k)))
+	if addsNothing || bytes.Equal(actual[:], view.CurrentCredentials(k)) {
 		return nil
 	}
 	return actual[:]

@@ -1,6 +1,7 @@
 package beacon
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"encoding/json"
@@ -9,7 +10,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/keystate"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
@@ -157,6 +160,9 @@ func readValidators(
 }
 
 func (d *Deposits) validators(ctx context.Context, keys []validator.PublicKey) ([]validator.DepositData, error) {
+	if view := keystate.ViewOf(d.client.Config); keystate.IsAfterIzar(view) {
+		return stakesAfterIzar(ctx, d.client, view, keys)
+	}
 	a, err := readValidators(ctx, d.client, beaconapi.StateFinalized, keys)
 	if err != nil {
 		return nil, err
@@ -175,6 +181,25 @@ func (d *Deposits) validators(ctx context.Context, keys []validator.PublicKey) (
 		}
 	}
 	return found, beaconapi.CheckVerified(a.Optimistic)
+}
+
+// stakesAfterIzar misses a registered validator whose index and new key the cluster does not know.
+// That costs nothing, because no deposit is made any more.
+func stakesAfterIzar(
+	ctx context.Context, c *beaconapi.Client, view *fsm.View, keys []validator.PublicKey,
+) (found []validator.DepositData, _ error) {
+	all, err := keystate.Validators(ctx, c, view, beaconapi.StateFinalized, keys)
+	for _, key := range keys {
+		if v, exists := all[key]; exists {
+			var credentials beaconapi.Bytes32
+			err = cmp.Or(err, credentials.UnmarshalText([]byte(v.Validator.WithdrawalCredentials)))
+			found = append(found, validator.DepositData{
+				PublicKey: key, Credentials: validator.Credentials(credentials),
+				AmountGwei: uint64(*v.Validator.EffectiveBalance),
+			})
+		}
+	}
+	return found, err
 }
 
 // HeadValidators looks the keys up in the head state. It returns the validators that have been
@@ -214,7 +239,8 @@ type headValidator struct {
 func readHeadValidators(
 	ctx context.Context, c *beaconapi.Client, keys []validator.PublicKey,
 ) (found []headValidator, err error) {
-	if err := c.CheckNetwork(ctx); err != nil {
+	// From Izar on, a BLS key finds nothing, and some beacon nodes refuse it.
+	if err := c.CheckNetwork(ctx); err != nil || keystate.IsAfterIzar(keystate.ViewOf(c.Config)) {
 		return nil, err
 	}
 	for batch := range slices.Chunk(keys, c.Config.Batch) {
@@ -278,6 +304,9 @@ func (e pendingEntry) Data() (validator.DepositData, error) {
 // received.
 func (d *Deposits) Pending(ctx context.Context, each func(validator.DepositData)) error {
 	const path = "/eth/v1/beacon/states/finalized/pending_deposits"
+	if keystate.IsAfterIzar(keystate.ViewOf(d.client.Config)) { // The fork has refunded the queue.
+		return nil
+	}
 	_, err := beaconapi.ReadList(ctx, d.client, path, func(entry pendingEntry) error {
 		data, err := entry.Data()
 		each(data)

@@ -17,6 +17,9 @@
 // skipped. After several consecutive failures the scan ends, and the next scan continues after the
 // failed batches. A scan of all keys keeps only one batch in memory.
 //
+// From the Izar fork on, a validator is found by its index (internal/keystate/lookup.go), and those
+// that the fork has ended are retired as consolidated or unregistered.
+//
 // After each scan, the controller resends any submitted exit that the chain still lacks
 // (resend.go).
 //

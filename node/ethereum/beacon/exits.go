@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/keystate"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/outside"
 )
@@ -60,6 +61,8 @@ type Validator struct {
 	PendingUnknown string
 	// HeadSlot is the slot of the beacon node's newest block.
 	HeadSlot uint64
+	// Izar is nil before that fork.
+	Izar *beaconapi.IzarRecord
 }
 
 // Validator returns the validator with a public key, or nil if the chain does not know the key.
@@ -112,27 +115,11 @@ func readValidator(ctx context.Context, c *beaconapi.Client, pubkey validator.Pu
 func addValidators(
 	ctx context.Context, c *beaconapi.Client, pubkeys []validator.PublicKey, found map[validator.PublicKey]*Validator,
 ) error {
-	ids := make([]string, len(pubkeys))
-	asked := make(map[validator.PublicKey]bool, len(pubkeys))
-	for i, pubkey := range pubkeys {
-		ids[i] = pubkey.String()
-		asked[pubkey] = true
-	}
-	answer, err := c.Validators(ctx, beaconapi.StateHead, ids)
+	all, err := keystate.Validators(ctx, c, keystate.ViewOf(c.Config), beaconapi.StateHead, pubkeys)
 	if err != nil {
 		return err
 	}
-	if err := beaconapi.CheckVerified(answer.Optimistic); err != nil {
-		return err
-	}
-	for _, raw := range answer.Data {
-		pubkey, v, err := beaconapi.ParseValidator(raw)
-		if err != nil {
-			return err
-		}
-		if !asked[pubkey] {
-			continue
-		}
+	for pubkey, v := range all {
 		found[pubkey], err = detailsOf(v)
 		if err != nil {
 			return err
@@ -156,6 +143,7 @@ func detailsOf(v beaconapi.Validator) (*Validator, error) {
 		ExitEpoch:             uint64(*v.Validator.ExitEpoch),
 		WithdrawableEpoch:     uint64(*v.Validator.WithdrawableEpoch),
 		EffectiveGwei:         uint64(*v.Validator.EffectiveBalance),
+		Izar:                  v.Izar,
 	}, nil
 }
 
@@ -255,6 +243,11 @@ func (e *Exits) JustifiedEpoch(ctx context.Context, firstSlot uint64) (uint64, e
 		justified, _, err := c.Checkpoints(ctx)
 		return uint64(justified), err
 	})
+}
+
+// HeadSlot returns the slot of a synced beacon node's newest block.
+func (e *Exits) HeadSlot(ctx context.Context) (uint64, error) {
+	return beaconapi.AskSynced(ctx, e.nodes, func(_ *beaconapi.Client, head uint64) (uint64, error) { return head, nil })
 }
 
 // PrevailingJustified returns the justified epoch that most beacon nodes show, or own if that is no

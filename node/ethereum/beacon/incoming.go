@@ -9,6 +9,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/keystate"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -46,6 +47,9 @@ func (e *Exits) IncomingOf(ctx context.Context, keys []*fsmpb.Key) (map[validato
 
 func sumDeposits(ctx context.Context, c *beaconapi.Client, keys []*fsmpb.Key) (map[validator.PublicKey]uint64, error) {
 	sums := make(map[validator.PublicKey]uint64, len(keys))
+	if keystate.IsAfterIzar(keystate.ViewOf(c.Config)) { // The fork has refunded the queue.
+		return sums, nil
+	}
 	for _, k := range keys {
 		sums[validator.PublicKey(k.GetPubkey())] = 0
 	}

@@ -6,20 +6,12 @@ import (
 	"fmt"
 	"net/http"
 
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/keystate"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
-
-// batchResponse holds what the beacon node has reported about the validators of one batch of keys.
-type batchResponse struct {
-	final bool
-	byKey map[validator.PublicKey]beaconapi.Validator
-	// unknown has the keys for which the beacon node gave no valid response. Such a key may still
-	// have a validator.
-	unknown map[validator.PublicKey]bool
-}
 
 // maxRequests limits the HTTP requests for one batch of keys. If the beacon node rejects a batch,
 // the batch is bisected to find the keys that caused the rejection. The limit is enough to find
@@ -35,20 +27,21 @@ type batchRequest struct {
 	state      string
 	// requestsLeft is the number of requests that may still be sent.
 	requestsLeft int
-	answer       batchResponse
+	view         *fsm.View
+	answer       keystate.Answer
 }
 
 // readBatch reads the validators of keys. Keys that the beacon node rejects, and validators that
-// cannot be decoded, are logged and listed in batchResponse.unknown. An error means that the whole
-// batch failed.
-func (c *Controller) readBatch(ctx context.Context, state string, keys []*fsmpb.Key) (batchResponse, error) {
-	q := &batchRequest{controller: c, state: state, requestsLeft: maxRequests, answer: batchResponse{
-		final:   true,
-		byKey:   make(map[validator.PublicKey]beaconapi.Validator, len(keys)),
-		unknown: make(map[validator.PublicKey]bool),
-	}}
+// cannot be decoded, are logged and count as unknown. An error means that the whole batch failed.
+func (c *Controller) readBatch(
+	ctx context.Context, view *fsm.View, state string, keys []*fsmpb.Key,
+) (keystate.Answer, error) {
+	q := &batchRequest{controller: c, state: state, requestsLeft: maxRequests, view: view, answer: keystate.NewAnswer()}
 	if err := q.request(ctx, keys); err != nil {
-		return batchResponse{}, err
+		return keystate.Answer{}, err
+	}
+	for _, err := range q.answer.Invalid {
+		c.logInvalid("invalid beacon node data ignored", err)
 	}
 	return q.answer, nil
 }
@@ -60,15 +53,13 @@ func (q *batchRequest) request(ctx context.Context, keys []*fsmpb.Key) error {
 		return errRefused
 	}
 	q.requestsLeft--
-	a, err := q.controller.client.Validators(ctx, q.state, keystate.IDs(keys))
+	err := q.answer.Read(ctx, q.controller.client, q.view, q.state, keystate.Names(keys))
 	switch {
-	case err == nil:
-		return q.decode(keys, a)
 	case !rejectsKeys(err):
 		return err
 	case len(keys) == 1:
 		pubkey := validator.PublicKey(keys[0].GetPubkey())
-		q.answer.unknown[pubkey] = true
+		q.answer.Unknown[pubkey] = true
 		q.controller.logInvalid("beacon node rejected key: skipped", fmt.Errorf("%s: %w", pubkey, err))
 		return nil
 	}
@@ -77,47 +68,6 @@ func (q *batchRequest) request(ctx context.Context, keys []*fsmpb.Key) error {
 		return err
 	}
 	return q.request(ctx, keys[half:])
-}
-
-// decode adds the validators in a response to the answer.
-func (q *batchRequest) decode(keys []*fsmpb.Key, a beaconapi.ValidatorsAnswer) error {
-	if err := beaconapi.CheckVerified(a.Optimistic); err != nil {
-		return err
-	}
-	q.answer.final = q.answer.final && a.IsFinal()
-	asked := make(map[validator.PublicKey]bool, len(keys))
-	for _, k := range keys {
-		asked[validator.PublicKey(k.GetPubkey())] = true
-	}
-	unattributed := 0
-	for _, raw := range a.Data {
-		pubkey, v, err := beaconapi.ParseValidator(raw)
-		_, twice := q.answer.byKey[pubkey]
-		switch {
-		case err == nil && !asked[pubkey]:
-			continue // The validator was not requested.
-		case err == nil && !twice && !q.answer.unknown[pubkey]:
-			q.answer.byKey[pubkey] = v
-			continue
-		case err == nil:
-			err = fmt.Errorf("duplicate validator %s", pubkey)
-		}
-		delete(q.answer.byKey, pubkey)
-		q.controller.logInvalid("invalid beacon node data ignored", err)
-		q.answer.unknown[pubkey] = true
-		if !asked[pubkey] {
-			unattributed++
-		}
-	}
-	// A validator that could not be decoded may belong to any requested key that has no result.
-	if unattributed > 0 {
-		for pubkey := range asked {
-			if _, found := q.answer.byKey[pubkey]; !found {
-				q.answer.unknown[pubkey] = true
-			}
-		}
-	}
-	return nil
 }
 
 // rejectsKeys reports whether a request with fewer keys can succeed after this error.

@@ -30,9 +30,10 @@ func (c *Controller) ResendExits(signer ExitSigner) { c.signer = signer }
 func ExitOverdueAfter(epoch time.Duration) time.Duration { return max(4*epoch, 40*time.Second) }
 
 // resendExits runs right after a scan, so the state knows which exits the chain still lacks. It
-// signs nothing while a restore is unconfirmed, because the restore may be only a rehearsal.
+// signs nothing while a restore is unconfirmed, because the restore may be only a rehearsal, nor
+// from the Izar fork on, which ends signed exits.
 func (c *Controller) resendExits(ctx context.Context, view *fsm.View) error {
-	if c.signer.Secrets == nil || view.RestoreOpen() {
+	if c.signer.Secrets == nil || view.RestoreOpen() || view.IsAfterIzar() {
 		return nil
 	}
 	var due []*fsmpb.Key

@@ -47,7 +47,7 @@ func (c *Controller) withoutSyncDuty(
 ) (retirable []*fsmpb.Key, err error) {
 	for _, k := range keys {
 		v := byKey[validator.PublicKey(k.GetPubkey())]
-		if retireReason(v) == fsm.RetiredSlashed {
+		if retireReason(v) == fsm.RetiredSlashed || v.Izar != nil { // Izar ends sync committees.
 			retirable = append(retirable, k)
 			continue
 		}

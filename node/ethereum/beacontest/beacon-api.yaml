@@ -167,7 +167,8 @@ paths:
               type: object
               additionalProperties: false
               properties:
-                ids: {type: array, uniqueItems: true, items: {type: string, pattern: "^(0x[a-fA-F0-9]{96}|[0-9]+)$"}}
+                # The keys of 40 bytes are those of the clients' branches for Izar.
+                ids: {type: array, uniqueItems: true, items: {type: string, pattern: "^(0x[a-fA-F0-9]{96}|0x[a-f0-9]{80}|[0-9]+)$"}}
                 statuses: {type: array, uniqueItems: true, items: {type: string}}
       responses:
         "200":

@@ -54,6 +54,8 @@ type Request struct {
 	// Keys and Indexes have the validators that a request for validators names.
 	Keys    []validator.PublicKey
 	Indexes []int
+	// NewKeys has the keys of 40 bytes, which validators have from Izar on.
+	NewKeys [][]byte
 
 	// parameters has both the path parameters and the query parameters.
 	parameters map[string]string
@@ -200,6 +202,11 @@ func (n *Node) answer(op operation, q Request) Answer {
 		if a := n.Intercept(q); a.Status != 0 {
 			return a
 		}
+	}
+	// The Beacon API's specification does not have Izar yet.
+	if a := n.izarAnswer(op.OperationID, q); a.Status != 0 {
+		a.Header = http.Header{"Content-Type": {mediaType}}
+		return a
 	}
 	a := routes[op.OperationID](n, q)
 	if a.Header == nil {

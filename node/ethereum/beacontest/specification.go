@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	_ "embed" // for the specification
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -86,6 +87,10 @@ func (q *Request) parseIDs() error {
 		index, err := strconv.Atoi(id)
 		if err == nil {
 			q.Indexes = append(q.Indexes, index)
+			continue
+		}
+		if key, err := hex.DecodeString(strings.TrimPrefix(id, "0x")); err == nil && len(key) == xmssLength {
+			q.NewKeys = append(q.NewKeys, key)
 			continue
 		}
 		key, err := validator.ParsePublicKey(id)

@@ -33,6 +33,8 @@ type State struct {
 	Deposits []validator.DepositData
 	// Heze is nil until [State.ScheduleHeze] is called.
 	Heze *Heze
+	// Izar is nil until [State.ScheduleIzar] is called.
+	Izar *Izar
 
 	// The node answers 404 if the function for a request is nil. SyncCommittee returns nil for an
 	// internal error.
@@ -48,6 +50,8 @@ func (s *State) Extend(b Block) {
 	s.Blocks = append(s.Blocks, b)
 	s.HeadSlot = b.Slot
 }
+
+const exitEpoch, withdrawableEpoch = 90, 95
 
 // Validator is a validator of the chain. If it exits, it does so in epoch 90, and is withdrawable
 // in epoch 95.
@@ -90,8 +94,7 @@ func (v *Validator) encode(key validator.PublicKey, status string) string {
 	withdrawable := exit
 	exits := !strings.HasPrefix(status, "pending_") && status != "active_ongoing"
 	if v.Slashed || exits {
-		exit = 90
-		withdrawable = 95
+		exit, withdrawable = exitEpoch, withdrawableEpoch
 	}
 	return fmt.Sprintf(`{"index":"%d","balance":"32000000001","status":%q,`+
 		`"validator":{"pubkey":"%s","withdrawal_credentials":"%s","effective_balance":"%d","slashed":%t,`+

@@ -42,6 +42,6 @@ func (it *depositIteration) reportIzar() {
 	}
 	if len(names) > 0 {
 		it.addReason(waiting.For(waiting.BeforeIzar, "no keys are bought for %s, because %s",
-			strings.Join(names, ", "), izar.Explanation))
+			strings.Join(names, ", "), izar.Explain(view)))
 	}
 }

@@ -181,6 +181,9 @@ func (it *depositIteration) checkChange(view *fsm.View, s *fsmpb.StakeChange) er
 	if _, err := it.StakePlanner().CheckReceiver(view, s.GetOperation(), credentials); err != nil {
 		return err
 	}
+	if isRequest(s) && view.IsAfterIzar() && len(s.GetOperation().GetIzarKey()) == 0 {
+		return errors.New("it was planned before the Izar fork, which ignores its BLS key: repeat the command")
+	}
 	if s.GetOperation().GetKind() != fsmpb.StakeOperation_KIND_TOP_UP {
 		return nil
 	}
@@ -188,7 +191,7 @@ func (it *depositIteration) checkChange(view *fsm.View, s *fsmpb.StakeChange) er
 		return errors.New("deposits are disabled on the leader (--deposits off)")
 	}
 	if it.cfg.Izar.Applies() {
-		return errors.New(izar.Explanation)
+		return errors.New(izar.Explain(view))
 	}
 	depositCount := it.toDepositCount(s.GetOperation().GetAmountGwei())
 	if left, _ := it.depositsLeftToday(view); depositCount > left {

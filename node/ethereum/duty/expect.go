@@ -13,6 +13,9 @@ type Duty uint8
 const (
 	// None means that the key is known to have no duty.
 	None Duty = iota
+	// Occasional is for a key after the Izar fork. It attests only in the epochs whose attesting set
+	// has it, which for most validators is about once a day.
+	Occasional
 	// Unproven is for a key that has never attested, and whose status no beacon node has reported.
 	Unproven
 	// Likely is for a key that should attest, although one epoch without a signature does not prove
@@ -62,7 +65,7 @@ type Situation struct {
 	// MayHaveSignedElsewhere means that the history may lack the key's latest signatures.
 	MayHaveSignedElsewhere bool
 
-	IsBeforeGenesis bool
+	IsBeforeGenesis, IsAfterIzar bool
 	// IsChainRead means that the cluster would know the key's validator, if it had one.
 	IsChainRead bool
 	// IsOnDutyList means that the chain has assigned the duty to the key.
@@ -100,6 +103,8 @@ func Expect(s Situation) Expectation {
 	case s.IsPending && (!s.HasSigned || s.MayHaveSignedElsewhere):
 		// Only the cluster's own signature outweighs this status, which can be outdated.
 		return Expectation{None, WhyNotActive}
+	case s.IsAfterIzar:
+		d = Occasional
 	case s.HasSigned && !s.IsExiting && !s.MayHaveSignedElsewhere:
 		d = Certain
 	case s.HasSigned, s.IsActive:
@@ -138,6 +143,7 @@ func situationOf(view *fsm.View, k *fsmpb.Key, history *fsmpb.SigningHistory) Si
 		IsActive:               strings.HasPrefix(status, "active"),
 		IsExiting:              fsm.HasExitEpoch(k) || view.SubmittedExit(k.GetPubkey()) != nil,
 		HasExited:              fsm.HasExited(k),
+		IsAfterIzar:            view.IsAfterIzar(),
 		HasSigned:              lastSigned(history) != nil,
 		MayHaveSignedElsewhere: history.GetUnknown(),
 	}

@@ -134,7 +134,7 @@ func (p *podTally) missesToFail() int64 {
 			repeated++
 		}
 	}
-	noneAttested := p.Attested == 0
+	noneAttested := !p.HasWorkingKeys()
 	switch {
 	case noneAttested && p.Pod != "" && (p.unexcused > ChanceMisses || p.Why == WhyNotSigned):
 		return 1
@@ -172,7 +172,7 @@ func (t *Tally) findFailing(p *podTally) {
 		return
 	}
 	listed := maxMissingKeys
-	if p.Attested == 0 { // The counts already say what each key did.
+	if !p.HasWorkingKeys() { // The counts already say what each key did.
 		listed = NamedKeys
 	}
 	found.IsPartial = len(found.Keys) > listed

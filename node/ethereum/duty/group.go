@@ -73,6 +73,9 @@ type Group struct {
 	// of its keys attested, and either it has more than ChanceMisses misses or their most
 	// frequent reason is WhyNotSigned.
 	Failing int64 `json:"failing,omitempty"`
+	// UpToDate counts the keys outside the attesting set that have done their last duty, unless
+	// the whole pod seems to have stopped since. It is 0 in the sum of a pool.
+	UpToDate int64 `json:"upToDate,omitempty"`
 	// Missing is nil in the sum of a pool, and if no key is failing or has missed two epochs.
 	Missing *Missing `json:"missing,omitempty"`
 	// FailingSync counts the keys that missed most of their sync messages, apart from pauses,
@@ -90,6 +93,9 @@ type Group struct {
 	// long.
 	WrongVotes results.VoteStreak `json:"wrongVotes,omitzero"`
 }
+
+// HasWorkingKeys reports whether any key of the group has done its latest duty.
+func (g Group) HasWorkingKeys() bool { return g.Attested+g.UpToDate > 0 }
 
 // groupOf returns a holder's group, or the zero value.
 func groupOf(groups []Group, h Holder) Group {
@@ -122,6 +128,8 @@ type KeyDuties struct {
 	// unexcusedEpochs has a bit for each of the last eight epochs with a miss of the kind that
 	// unexcusedMisses counts. The lowest bit stands for Epoch.
 	unexcusedEpochs uint8
+	// dutyEpoch is the last epoch in which the key had to attest.
+	dutyEpoch uint64
 	// isStartKnown is true if the epoch before the misses in a row was read.
 	isStartKnown bool
 }

@@ -125,14 +125,14 @@ func (j *Judge) outcomeOf(k *fsmpb.Key, u *User, history *fsmpb.SigningHistory, 
 		return OutcomeExited
 	case e.Duty == None:
 		return OutcomeNotActive
-	case g.Failing > 0 && g.Attested == 0 && g.Why != WhyPaused && s.IsActive:
+	case g.Failing > 0 && !g.HasWorkingKeys() && g.Why != WhyPaused && s.IsActive:
 		return OutcomeMissing // Even if it signed, the chain lacks the attestations.
 	case j.IsRecent(signed):
 		return OutcomeAttesting
 	// A keystore is judged by its pod's results, because only the leader knows those of single keys.
-	case s.HasKeystore && g.Attested > 0 && g.Failing == 0:
+	case s.HasKeystore && g.HasWorkingKeys() && g.Failing == 0:
 		return OutcomeAttesting
-	case s.HasKeystore && (e.Excuse == "" || !now.IsChainRead):
+	case e.Duty == Occasional && e.Excuse == "", s.HasKeystore && (e.Excuse == "" || !now.IsChainRead):
 		return OutcomeUnseen
 	case e.Excuse != "", signed.IsZero() && now.IsChainRead:
 		return OutcomeStarting
@@ -149,7 +149,7 @@ func (j *Judge) outcomeOf(k *fsmpb.Key, u *User, history *fsmpb.SigningHistory, 
 // DutiesOfKey returns one key's part of a group that misses duties. The result known is false, and
 // the whole group is returned, if the group does not say whether the key is failing.
 func DutiesOfKey(g Group, k *fsmpb.Key) (_ Group, known bool) {
-	if g.Failing == 0 || g.Attested == 0 || k.GetValidatorStatus() == "" {
+	if g.Failing == 0 || !g.HasWorkingKeys() || k.GetValidatorStatus() == "" {
 		return g, false
 	}
 	switch own, isKnown := g.Missing.Find(k.GetValidatorIndex()); {

@@ -59,6 +59,8 @@ type podTally struct {
 	unexcused, stopped int64
 	// overdue is true if a key that a pod should serve has missed startEpochs epochs in a row.
 	overdue bool
+	// outsideSet has the keys that had no duty in this epoch, but in an earlier one with this holder.
+	outsideSet []*fsmpb.Key
 }
 
 // NewTally continues earlier totals, which can be zero.
@@ -97,6 +99,9 @@ func (t *Tally) Count(k *fsmpb.Key, slot uint64, counts Counts) Holder {
 	if !known {
 		since, _ := t.heldSince(k)
 		d = t.carryOver(t.earlier.Keys[index], since.UnixMilli())
+	}
+	if counts.Attested+counts.MissedAttestations > 0 {
+		d.dutyEpoch = t.Epoch
 	}
 	d.Counts = d.Plus(counts)
 	d.Recent = d.Recent.withEpoch(t.Epoch, counts)
@@ -158,7 +163,9 @@ func (t *Tally) AddSyncMessage(k *fsmpb.Key, slot uint64, isIncluded, chainLacks
 func (t *Tally) Totals() Totals {
 	totals := Totals{Epoch: t.Epoch, Keys: t.keys, Synced: t.evaluateSync(), WrongVotes: t.evaluateVotes()}
 	byPool := make(map[string]*podTally)
+	works := make(map[string]bool)
 	for _, p := range t.pods {
+		t.addEarlierDuties(p)
 		for _, why := range slices.Sorted(maps.Keys(p.reasons)) {
 			if p.reasons[why] > p.reasons[p.Why] {
 				p.Why = why
@@ -176,12 +183,13 @@ func (t *Tally) Totals() Totals {
 		pool.unexcused += p.unexcused
 		pool.stopped += p.stopped
 		pool.overdue = pool.overdue || p.overdue
+		works[p.Pool] = works[p.Pool] || p.HasWorkingKeys()
 	}
 	for _, pool := range byPool {
 		// A new leader cannot always tell by itself that the keys used to attest, because pods with
 		// keystores add nothing to the signing history.
 		stillStopped := pool.unexcused > 0 && groupOf(t.earlier.Pools, pool.Holder).Stopped
-		pool.Stopped = pool.Attested == 0 && (pool.stopped > ChanceMisses || pool.overdue || stillStopped)
+		pool.Stopped = !works[pool.Pool] && (pool.stopped > ChanceMisses || pool.overdue || stillStopped)
 		totals.Pools = append(totals.Pools, pool.Group)
 	}
 	slices.SortFunc(totals.Pods, worstFirst)

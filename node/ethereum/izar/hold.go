@@ -1,10 +1,19 @@
-// Package izar keeps a cluster from buying stake that may not reach the Izar fork.
+// Package izar keeps a cluster from buying stake that may not reach the Izar fork, or that comes
+// after it.
 package izar
 
-import "github.com/keysteward/keysteward/node/ethereum/validator"
+import (
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
 
-// Explanation says why payments wait, and how to pay anyway.
-const Explanation = validator.IzarWarning + "; to pay anyway, start the servers with --deposits-before-izar"
+// Explain says why payments wait, and before the fork how to pay anyway.
+func Explain(view *fsm.View) string {
+	if view.IsAfterIzar() {
+		return validator.IzarEnd
+	}
+	return validator.IzarWarning + "; to pay anyway, start the servers with --deposits-before-izar"
+}
 
 // Hold reports whether new validators and top-ups wait. It must not block.
 type Hold func() bool

@@ -117,6 +117,7 @@ func (j *Judge) StatusOf(k *fsmpb.Key) Status {
 	switch {
 	case s.State == Ignored:
 		s.Problem, s.Detail = RequestIgnored, ignored
+	case row.GetIzarKey() != nil:
 	case s.Problem == nil && s.State.IsFinal() && ignored != "" && !proto.Equal(s.Request, row.GetSent().GetRequest()):
 		s.Problem, s.Detail = ReplacementIgnored, ignored
 	}
@@ -172,6 +173,9 @@ func (j *Judge) stateOfRequest(row *fsmpb.PQValidator) Status {
 	if row == nil {
 		return Status{}
 	}
+	if key := row.GetIzarKey(); key != nil {
+		return Status{State: Registered, Request: key}
+	}
 	inFlight := requestInFlight(j.view, row)
 	onChain := fsm.PQRequestOnChain(row)
 	switch {
@@ -210,7 +214,8 @@ func (j *Judge) problemOfKey(k *fsmpb.Key, request *fsmpb.PQRequest) *Problem {
 	switch {
 	case trees == nil || !bytes.Equal(trees.GetPublicKey(), request.GetPublicKey()):
 		return KeyMissing
-	case !bytes.Equal(trees.GetVrfRoot(), request.GetVrfRoot()):
+	case len(request.GetVrfRoot()) > 0 && !bytes.Equal(trees.GetVrfRoot(), request.GetVrfRoot()):
+		// From Izar on, not every beacon node shows the root.
 		return VRFRootDiffers
 	case !fsm.HasPQSecret(key):
 		return KeyMissing
@@ -234,8 +239,7 @@ func hasDeposit(k *fsmpb.Key) bool {
 func isEnding(k *fsmpb.Key) bool {
 	switch k.GetValidatorStatus() {
 	case "", "pending_initialized", "pending_queued", "active_ongoing":
-		reason := k.GetRetiredReason()
-		return reason == fsm.RetiredExited || reason == fsm.RetiredSlashed || reason == fsm.RetiredWithdrawn
+		return fsm.IsEndingReason(k.GetRetiredReason())
 	}
 	return true
 }

@@ -139,7 +139,7 @@ func New(cfg Config) (c *Controller, err error) {
 }
 
 // Run works until the context ends. It sends no request unless Heze is scheduled, the state has
-// post-quantum rows, or somebody asks.
+// post-quantum rows, or somebody asks. From the Izar fork on, only the last is a reason.
 func (c *Controller) Run(ctx context.Context, s Session) error {
 	c.setRunning(true)
 	defer c.setRunning(false)
@@ -161,7 +161,8 @@ func (c *Controller) step(ctx context.Context, r *reader) time.Duration {
 		refuse(questions, errLevel)
 		return c.cfg.Poll
 	}
-	if len(questions) == 0 && !hasRows(view) && !c.cfg.SchedulesHeze() {
+	mayMatter := !view.IsAfterIzar() && (hasRows(view) || c.cfg.SchedulesHeze())
+	if len(questions) == 0 && !mayMatter {
 		c.clearProblem()
 		return c.cfg.Poll
 	}

@@ -71,8 +71,7 @@ func obstacleOnChain(k *fsmpb.Key) *Obstacle {
 	switch status, reason := k.GetValidatorStatus(), k.GetRetiredReason(); {
 	case strings.HasSuffix(status, "_slashed"), reason == fsm.RetiredSlashed:
 		return Slashed
-	case strings.HasPrefix(status, "exited_"), strings.HasPrefix(status, "withdrawal_"),
-		reason == fsm.RetiredExited, reason == fsm.RetiredWithdrawn:
+	case strings.HasPrefix(status, "exited_"), strings.HasPrefix(status, "withdrawal_"), fsm.IsEndingReason(reason):
 		return Exited
 	case status == "active_exiting":
 		return Exiting

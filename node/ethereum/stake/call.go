@@ -85,7 +85,7 @@ func NewCall(
 		call.Input = ConsolidationInput(op)
 	default:
 		// An exit is a withdrawal with the amount 0.
-		call.Input = binary.BigEndian.AppendUint64(slices.Clone(op.GetPubkey()), op.GetAmountGwei())
+		call.Input = binary.BigEndian.AppendUint64(nameOf(op.GetPubkey(), op.GetIzarKey()), op.GetAmountGwei())
 	}
 	call.FeeWei, err = readFee(ctx, client, call.To)
 	call.Wei = big.NewInt(max(2*call.FeeWei, minFeeWei))
@@ -94,7 +94,16 @@ func NewCall(
 
 // ConsolidationInput returns the only part of a [Call] in which consolidations differ.
 func ConsolidationInput(op *fsmpb.StakeOperation) []byte {
-	return slices.Concat(op.GetPubkey(), op.GetTarget())
+	return append(nameOf(op.GetPubkey(), op.GetIzarKey()), nameOf(op.GetTarget(), op.GetIzarTarget())...)
+}
+
+// nameOf returns the 48 bytes by which a request names a validator.
+func nameOf(pubkey, izarKey []byte) []byte {
+	if len(izarKey) == 0 {
+		return slices.Clone(pubkey)
+	}
+	padded := validator.PadIzarKey(izarKey)
+	return padded[:]
 }
 
 // readFee returns a system contract's current fee in wei. The contract returns it when it is called

@@ -1,6 +1,7 @@
 package stake
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/big"
@@ -42,6 +43,10 @@ type Validator struct {
 	// Open is the cluster's unfinished stake change for this validator, or nil if there is none.
 	// The beacon chain will process that change before any new one.
 	Open *fsmpb.StakeChange
+	// IzarKey is the validator's key from the Izar fork on, and MaxGwei its sweep threshold. Both are
+	// zero before.
+	IzarKey []byte
+	MaxGwei uint64
 }
 
 // StatusQueued is the status while the beacon chain has not processed the key's deposit.
@@ -116,6 +121,9 @@ func checkWithdrawal(v Validator, gwei uint64) (warning string, err error) {
 
 func checkConsolidation(v, target Validator) (warning string, err error) {
 	if v.PublicKey == target.PublicKey {
+		if v.IzarKey != nil {
+			return "", impossible("the Izar fork has ended the change to compounding credentials")
+		}
 		if v.Credentials.Compounding() {
 			return "", impossible("validator %s is already compounding", v.PublicKey)
 		}
@@ -187,7 +195,7 @@ func checkConditions(role conditions.Operation, pubkey validator.PublicKey, fact
 }
 
 func (v Validator) excessWarning(addedGwei uint64) string {
-	most := v.Credentials.MaxEffectiveGwei()
+	most := cmp.Or(v.MaxGwei, v.Credentials.MaxEffectiveGwei())
 	if v.BalanceGwei+v.IncomingGwei+addedGwei <= most {
 		return ""
 	}

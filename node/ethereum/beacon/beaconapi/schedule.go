@@ -16,7 +16,7 @@ var KnownForks = []string{"GENESIS", "ALTAIR", "BELLATRIX", "CAPELLA", "DENEB", 
 const (
 	Gloas = "GLOAS"
 	Heze  = "HEZE"
-	// Izar ends BLS validators, and is not among the [KnownForks].
+	// Izar ends BLS validators. This version follows its draft, so it is not among the [KnownForks].
 	Izar = "IZAR"
 )
 
@@ -155,6 +155,14 @@ func (s *Schedule) Value(name string, epoch uint64) uint64 {
 		}
 	}
 	return s.Constants[name]
+}
+
+// Fork returns a fork that has an epoch.
+func (s *Schedule) Fork(name string) (_ ScheduledFork, isScheduled bool) {
+	if i := slices.IndexFunc(s.Forks, func(f ScheduledFork) bool { return f.name == name }); i >= 0 {
+		return s.Forks[i], true
+	}
+	return ScheduledFork{}, false
 }
 
 // HasBegun reports whether a fork begins in the epoch or before it.

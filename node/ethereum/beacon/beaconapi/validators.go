@@ -39,7 +39,14 @@ type Validator struct {
 		Slashed               *bool   `json:"slashed"`
 		ExitEpoch             *Number `json:"exit_epoch"`
 		WithdrawableEpoch     *Number `json:"withdrawable_epoch"`
+		// The Izar fork adds these fields, and removes the withdrawal credentials.
+		Version             *Number `json:"version"`
+		VRFRoot             Bits    `json:"vrf_root"`
+		ExecutionAddress    Address `json:"execution_address"`
+		MaxEffectiveBalance Number  `json:"max_effective_balance"`
 	} `json:"validator"`
+	// Izar is set by [Validator.AsOf].
+	Izar *IzarRecord `json:"-"`
 }
 
 var errContradiction = errors.New("inconsistent status and epochs")
@@ -51,12 +58,12 @@ var statusForm = regexp.MustCompile(`^[a-z]+(_[a-zA-Z]+)*$`)
 // MaxStatus is the maximum length of a validator's status, in bytes.
 const MaxStatus = 64
 
-// ParseValidator decodes and checks one validator.
+// ParseValidator decodes and checks one validator. It pads a key of the Izar fork to 48 bytes.
 func ParseValidator(raw json.RawMessage) (pubkey validator.PublicKey, v Validator, err error) {
 	if err := json.Unmarshal(raw, &v); err != nil {
 		return pubkey, v, fmt.Errorf("decode validator: %w", err)
 	}
-	pubkey, err = validator.ParsePublicKey(v.Validator.Pubkey)
+	pubkey, err = validator.ParseAnyKey(v.Validator.Pubkey)
 	if err != nil {
 		return pubkey, v, fmt.Errorf("decode validator: %w", err)
 	}

@@ -140,7 +140,12 @@ func (s *forkSource) readHead(ctx context.Context) {
 // message's epoch, and otherwise nil. It takes a lock and reads the nodes' heads only if the
 // schedules call for a refusal but a synced node still lacks the fork's first block.
 func (f *ForkVersions) Check(ctx context.Context, version [4]byte, epoch uint64) error {
-	next, agreed := f.successorOf(version)
+	next, endsBLS := f.agreedFork(izarOf)
+	agreed := endsBLS
+	if !endsBLS || epoch < next.Epoch {
+		endsBLS = false
+		next, agreed = f.successorOf(version)
+	}
 	if !agreed || epoch < next.Epoch {
 		return nil
 	}
@@ -152,6 +157,11 @@ func (f *ForkVersions) Check(ctx context.Context, version [4]byte, epoch uint64)
 	if !f.hasBlock(next) {
 		return nil
 	}
+	if endsBLS {
+		return fmt.Errorf("%w 0x%x for epoch %d: Izar has ended BLS signatures in epoch %d, and no remote signer "+
+			"serves that fork: give the pod keystores with keysteward allocate --post-quantum",
+			ErrSuperseded, version, epoch, next.Epoch)
+	}
 	return fmt.Errorf(
 		"%w 0x%x for epoch %d: %s began in epoch %d with version 0x%x: update the validator client and its beacon node",
 		ErrSuperseded, version, epoch, next.Title(), next.Epoch, next.Version)
@@ -159,6 +169,19 @@ func (f *ForkVersions) Check(ctx context.Context, version [4]byte, epoch uint64)
 
 // successorOf returns the fork that ends a version, if all schedules agree on it.
 func (f *ForkVersions) successorOf(version [4]byte) (next beaconapi.ScheduledFork, agreed bool) {
+	return f.agreedFork(func(s *beaconapi.Schedule) (beaconapi.ScheduledFork, bool) {
+		next, ends := s.Successors[version]
+		return next, ends
+	})
+}
+
+// izarOf returns the fork that ends every version for a BLS key.
+func izarOf(s *beaconapi.Schedule) (beaconapi.ScheduledFork, bool) { return s.Fork(beaconapi.Izar) }
+
+// agreedFork returns the fork that find returns for all schedules.
+func (f *ForkVersions) agreedFork(
+	find func(*beaconapi.Schedule) (beaconapi.ScheduledFork, bool),
+) (next beaconapi.ScheduledFork, agreed bool) {
 	for _, source := range f.sources {
 		if !source.asked.Load() {
 			return next, false
@@ -167,7 +190,7 @@ func (f *ForkVersions) successorOf(version [4]byte) (next beaconapi.ScheduledFor
 		if schedule == nil {
 			continue
 		}
-		own, ends := schedule.Successors[version]
+		own, ends := find(schedule)
 		same := own.Epoch == next.Epoch && own.Version == next.Version
 		contradicts := agreed && !same
 		if !ends || contradicts {

@@ -81,9 +81,12 @@ func (w *Watcher) newEpochTally(view *fsm.View, r *epochRecord, keys map[uint64]
 
 func (t *epochTally) addAttestation(k *fsmpb.Key) {
 	switch slot, due := t.committees.SlotOf(k.GetValidatorIndex()); {
+	case !due && t.w.chain.isOfIzar(t.epoch):
+		t.AddOutsideSet(k)
 	case !due, !t.IsOurs(k, slot):
 	case t.included.Has(k.GetValidatorIndex()):
 		t.addVote(k, slot, t.Count(k, slot, duty.Counts{Attested: 1}))
+	case t.w.chain.isCutOffByIzar(slot):
 	default:
 		t.AddMiss(k, slot)
 	}

@@ -80,6 +80,9 @@ func (w *Watcher) signedElsewhere(
 	case voted && view.SignedElsewhere(k, epoch, 0):
 		f = findingOf(k, 0)
 	}
+	if f != nil && w.chain.isOfIzar(epoch) && len(view.PQKeysForPod(k)) == 0 {
+		return nil // Its owner has kept the post-quantum key, so it can only sign elsewhere.
+	}
 	if f == nil || view.RestoreOpen() || epoch < w.firstEpochOfOutsideActivity(view, k) ||
 		view.Pause(fsm.KeyTarget(k.GetPubkey())).GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {
 		return nil

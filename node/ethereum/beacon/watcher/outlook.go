@@ -37,7 +37,7 @@ type Outlook struct {
 	// within 14 days.
 	OtherSlots SlotChange `json:"otherSlots,omitzero"`
 	// PayloadVotes is the number of votes on payloads that all validators cast in an epoch. It is 0
-	// before Gloas.
+	// before Gloas, and from Izar on, when the remote signer gets none.
 	PayloadVotes uint64   `json:"payloadVotes,omitempty"`
 	Finality     Finality `json:"finality,omitzero"`
 	Queue        Queue    `json:"queue,omitzero"`
@@ -146,6 +146,11 @@ func (w *Watcher) readOutlook(ctx context.Context, view *fsm.View, now time.Time
 				Head:      head / w.clock.PerEpoch,
 			})
 		}
+		if schedule.HasBegun(beaconapi.Izar, present) { // The fork has refunded the queue.
+			o.Queue = Queue{}
+			w.queuePositions.Store(nil)
+			return err
+		}
 		return errors.Join(err, w.readQueue(ctx, c, view, newQueuePredictor(schedule, w.clock, present), &o.Queue))
 	})
 	if reached {
@@ -193,7 +198,7 @@ func (o *Outlook) setForks(schedule *beaconapi.Schedule, clock beaconapi.Clock, 
 	}
 	o.OtherSlots = firstSlotChange(schedule, clock, present, horizon)
 	o.PayloadVotes = 0
-	if schedule.HasBegun(beaconapi.Gloas, present) {
+	if schedule.HasBegun(beaconapi.Gloas, present) && !schedule.HasBegun(beaconapi.Izar, present) {
 		o.PayloadVotes = clock.PerEpoch * cmp.Or(schedule.Value("PTC_SIZE", present), defaultPayloadVoters)
 	}
 }

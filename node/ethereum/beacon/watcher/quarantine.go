@@ -48,7 +48,7 @@ func QuarantineEnd(view *fsm.View, k *fsmpb.Key, clock beaconapi.Clock, now time
 
 // checkQuarantines ends the quarantine of keys that were inactive on the chain for two consecutive
 // epochs. Any sign of activity counts against a key. Inactivity counts only in an epoch that passes
-// [epochVotes.checkConclusive].
+// [Watcher.doubtAbout].
 func (w *Watcher) checkQuarantines(ctx context.Context, c *beaconapi.Client, s keystate.Session, present uint64) error {
 	view := s.View()
 	if w.checkedEpoch >= present || present < inclusionEpochs {
@@ -74,7 +74,7 @@ func (w *Watcher) checkKeys(
 	ctx context.Context, c *beaconapi.Client, s keystate.Session, keys []*fsmpb.Key, present uint64,
 ) error {
 	view := s.View()
-	indexes, err := indexesOf(ctx, c, keys)
+	indexes, err := indexesOf(ctx, c, view, keys)
 	if err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func (w *Watcher) checkKeys(
 	if len(keys) == 0 {
 		return nil
 	}
-	if err := settled.checkConclusive(w.adviceOnFewVotes()); err != nil {
+	if err := w.doubtAbout(settled); err != nil {
 		return err
 	}
 	return w.recordInactive(ctx, s, keys, settled.epoch)
@@ -146,7 +146,9 @@ func (w *Watcher) recordInactive(ctx context.Context, s keystate.Session, keys [
 // indexesOf returns the validator index of each key that has a validator. If the replicated state
 // has no index for a key, indexesOf asks the beacon node, because the replicated state can be an
 // epoch behind.
-func indexesOf(ctx context.Context, c *beaconapi.Client, keys []*fsmpb.Key) (map[*fsmpb.Key]uint64, error) {
+func indexesOf(
+	ctx context.Context, c *beaconapi.Client, view *fsm.View, keys []*fsmpb.Key,
+) (map[*fsmpb.Key]uint64, error) {
 	indexes := make(map[*fsmpb.Key]uint64, len(keys))
 	var unknown []*fsmpb.Key
 	for _, k := range keys {
@@ -157,7 +159,7 @@ func indexesOf(ctx context.Context, c *beaconapi.Client, keys []*fsmpb.Key) (map
 		}
 	}
 	for batch := range slices.Chunk(unknown, c.Config.Batch) {
-		found, err := validatorsOf(ctx, c, batch)
+		found, err := validatorsOf(ctx, c, view, batch)
 		if err != nil {
 			return nil, err
 		}

@@ -67,7 +67,7 @@ func (w *Watcher) checkRestore(ctx context.Context, c *beaconapi.Client, view *f
 	if err != nil {
 		return err
 	}
-	evidence := &restoreEvidence{epoch: epoch, active: v.active, doubt: v.checkConclusive(w.adviceOnFewVotes())}
+	evidence := &restoreEvidence{epoch: epoch, active: v.active, doubt: w.doubtAbout(v)}
 	if evidence.doubt == nil {
 		var indexes []uint64
 		for _, k := range unusedKeys(view) {
@@ -91,8 +91,9 @@ func (w *Watcher) checkRestore(ctx context.Context, c *beaconapi.Client, view *f
 // full epoch since the restore. If that is not proven, the error wraps [ErrRunning].
 //
 // The result quiet is true only if the check passes and at least one of those keys has a validator
-// and a signing history. Keys that were never in use say nothing about the original cluster. Call
-// CheckRestored on the leader, because only the leader's watcher collects the chain data.
+// and a signing history. Keys that were never in use say nothing about the original cluster, and
+// from the Izar fork on no silent key does. Call CheckRestored on the leader, because only the
+// leader's watcher collects the chain data.
 func (w *Watcher) CheckRestored(view *fsm.View, now time.Time) (quiet bool, err error) {
 	keys := unusedKeys(view)
 	if len(keys) == 0 {
@@ -100,7 +101,7 @@ func (w *Watcher) CheckRestored(view *fsm.View, now time.Time) (quiet bool, err 
 	}
 	err = w.checkInactive(view, keys, now)
 	hasSignedBefore := func(k *fsmpb.Key) bool { return hasValidator(k) && view.SigningHistory(k.GetPubkey()) != nil }
-	return err == nil && slices.ContainsFunc(keys, hasSignedBefore), err
+	return err == nil && !view.IsAfterIzar() && slices.ContainsFunc(keys, hasSignedBefore), err
 }
 
 func (w *Watcher) checkInactive(view *fsm.View, keys []*fsmpb.Key, now time.Time) error {

@@ -110,7 +110,10 @@ type ForkCheck struct {
 	Asked bool
 	// Answered is true if a beacon node has answered.
 	Answered bool
-	Unknown  []string
+	// Unknown leaves out Izar, for which payments have a rule of their own. IsAfterIzar is true if
+	// any beacon node's date for it has come.
+	Unknown     []string
+	IsAfterIzar bool
 }
 
 // CheckForks returns the unknown forks that have begun by now. It sends no request.
@@ -123,7 +126,11 @@ func (w *Watcher) CheckForks(now time.Time) ForkCheck {
 	check.Answered = slices.ContainsFunc(s.Outlook.Nodes, func(n NodeSchedule) bool { return n.Read })
 	check.Asked = check.Asked || check.Answered
 	for _, f := range s.Outlook.UnknownForks(now) {
-		check.Unknown = append(check.Unknown, f.Name)
+		if f.IsIzar() {
+			check.IsAfterIzar = true
+		} else {
+			check.Unknown = append(check.Unknown, f.Name)
+		}
 	}
 	return check
 }
@@ -132,8 +139,7 @@ func (w *Watcher) CheckForks(now time.Time) ForkCheck {
 // It sends no request. [Watcher.CheckForks] says whether one has ever answered.
 func (w *Watcher) SchedulesIzar() bool {
 	s := w.Summary()
-	isIzar := func(f Fork) bool { return strings.EqualFold(f.Name, beaconapi.Izar) }
-	return s != nil && slices.ContainsFunc(s.Outlook.Forks(), isIzar)
+	return s != nil && slices.ContainsFunc(s.Outlook.Forks(), Fork.IsIzar)
 }
 
 // SchedulesHeze reports whether any beacon node had a date for the Heze fork when it last answered.

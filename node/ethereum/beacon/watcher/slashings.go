@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/keystate"
@@ -16,14 +17,14 @@ import (
 // slashing is finalized.
 func (w *Watcher) recordSlashings(ctx context.Context, c *beaconapi.Client, s keystate.Session) error {
 	for batch := range slices.Chunk(w.slashed, c.Config.Batch) {
-		found, err := validatorsOf(ctx, c, batch)
+		found, err := validatorsOf(ctx, c, s.View(), batch)
 		if err != nil {
 			return fmt.Errorf("status of slashed validators: %w", err)
 		}
 		observed := &fsmpb.ObserveValidators{}
 		for _, k := range batch {
 			if v, exists := found[validator.PublicKey(k.GetPubkey())]; exists && *v.Validator.Slashed {
-				observed.Validators = append(observed.Validators, keystate.Record(v, k.GetPubkey()))
+				observed.Validators = append(observed.Validators, keystate.Record(s.View(), v, k.GetPubkey()))
 			}
 		}
 		if len(observed.GetValidators()) == 0 { // A reorg has dropped the block.
@@ -42,25 +43,7 @@ func (w *Watcher) recordSlashings(ctx context.Context, c *beaconapi.Client, s ke
 // validatorsOf returns the validators of one batch of keys from the head state. It fails if any of
 // them is invalid.
 func validatorsOf(
-	ctx context.Context, c *beaconapi.Client, keys []*fsmpb.Key,
+	ctx context.Context, c *beaconapi.Client, view *fsm.View, keys []*fsmpb.Key,
 ) (map[validator.PublicKey]beaconapi.Validator, error) {
-	answer, err := c.Validators(ctx, beaconapi.StateHead, keystate.IDs(keys))
-	if err != nil {
-		return nil, err
-	}
-	if err := beaconapi.CheckVerified(answer.Optimistic); err != nil {
-		return nil, err
-	}
-	if answer.Data == nil {
-		return nil, beaconapi.ErrNoData
-	}
-	found := make(map[validator.PublicKey]beaconapi.Validator)
-	for _, raw := range answer.Data {
-		pubkey, v, err := beaconapi.ParseValidator(raw)
-		if err != nil {
-			return nil, err
-		}
-		found[pubkey] = v
-	}
-	return found, nil
+	return keystate.Validators(ctx, c, view, beaconapi.StateHead, keystate.Names(keys))
 }

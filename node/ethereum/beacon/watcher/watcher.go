@@ -30,7 +30,7 @@ import (
 // Once in each slot it extends its cache of recent blocks ([chainWindow]) to the chain's head. Then
 // it runs the tasks that are due:
 //
-//   - With each block, it records slashings (slashings.go).
+//   - With each block, it records slashings (slashings.go), and the Izar fork (izar.go).
 //   - With the first block of an epoch, it reads the epoch's committees and proposers. It evaluates
 //     the epoch before the last, whose attestations can no longer be included (backlog.go,
 //     duties.go, results.go), and checks the keys in quarantine (quarantine.go).
@@ -262,6 +262,9 @@ func (w *Watcher) read(ctx context.Context, c *beaconapi.Client, s keystate.Sess
 	if w.ownKeys == nil || w.ownKeysEpoch != present {
 		w.ownKeys = keysByValidatorIndex(s.View())
 		w.ownKeysEpoch = present
+	}
+	if err := w.followIzar(ctx, c, s, present); err != nil {
+		return err
 	}
 	if err := w.catchUp(ctx, c, s, head); err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 )
 
@@ -27,6 +28,8 @@ type chainWindow struct {
 	// length of a period in epochs.
 	syncCommittees map[uint64][]beaconapi.Number
 	syncPeriod     uint64
+	// izar is nil until the chain has a block of that fork.
+	izar *fsmpb.Izar
 }
 
 // epochFacts has the data about an epoch that is not in its canonical blocks. Committees and
@@ -214,10 +217,13 @@ func (w *chainWindow) proposersOf(
 }
 
 // syncCommitteeOf returns the sync committee of an epoch. It reads the committee once for each
-// period.
+// period. The Izar fork has none.
 func (w *chainWindow) syncCommitteeOf(
 	ctx context.Context, c *beaconapi.Client, epoch uint64,
 ) ([]beaconapi.Number, error) {
+	if w.isOfIzar(epoch) {
+		return nil, nil
+	}
 	if w.syncPeriod == 0 {
 		period, err := c.SyncPeriod(ctx)
 		if err != nil {

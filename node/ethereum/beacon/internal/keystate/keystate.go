@@ -31,19 +31,23 @@ func MayChange(k *fsmpb.Key) bool {
 	return !unpaid && !withdrawn
 }
 
-// IDs returns the names by which the Beacon API finds the validators of the keys.
-func IDs(keys []*fsmpb.Key) []string {
-	list := make([]string, len(keys))
+// Names returns the BLS public keys of the keys.
+func Names(keys []*fsmpb.Key) []validator.PublicKey {
+	list := make([]validator.PublicKey, len(keys))
 	for i, k := range keys {
-		list[i] = validator.PublicKey(k.GetPubkey()).String()
+		list[i] = validator.PublicKey(k.GetPubkey())
 	}
 	return list
 }
 
 // Record returns what the replicated state keeps of a validator.
-func Record(v beaconapi.Validator, pubkey []byte) *fsmpb.Validator {
-	return &fsmpb.Validator{
+func Record(view *fsm.View, v beaconapi.Validator, pubkey []byte) *fsmpb.Validator {
+	record := &fsmpb.Validator{
 		Pubkey: pubkey, Status: v.Status, Index: uint64(*v.Index),
 		EffectiveBalanceGwei: uint64(*v.Validator.EffectiveBalance),
 	}
+	if v.Izar != nil && v.Izar.Key != nil && view.Meta().GetFeatureLevel() >= fsm.ReturnLevel {
+		record.IzarKey = &fsmpb.PQRequest{PublicKey: v.Izar.Key, VrfRoot: v.Izar.VRFRoot}
+	}
+	return record
 }
