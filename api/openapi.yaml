@@ -190,6 +190,40 @@ paths:
           headers:
             X-Request-Id: {$ref: "#/components/headers/RequestId"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/allocations/{namespace}/{pod}/caches/{publicKey}/{tree}:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+      - {$ref: "#/components/parameters/Namespace"}
+      - {$ref: "#/components/parameters/PodName"}
+      - name: publicKey
+        in: path
+        required: true
+        description: The post-quantum public key, as 80 hexadecimal digits.
+        schema: {type: string}
+      - name: tree
+        in: path
+        required: true
+        schema: {$ref: "#/components/schemas/PQTree"}
+    get:
+      operationId: getPodPQCache
+      tags: [allocations]
+      summary: Download a cache of a pod's key
+      description: |
+        Like `GET /v1/pq/caches/{publicKey}/{tree}`, for a validator that the pod holds.
+        Roles: admin, operator, pod.
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          description: The cache, in the format of ERC-8519.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+            X-Keysteward-Applied-Index: {$ref: "#/components/headers/AppliedIndex"}
+            X-Keysteward-Age-Ms: {$ref: "#/components/headers/Age"}
+          content:
+            application/octet-stream:
+              schema: {type: string, format: binary}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/allocations/{namespace}/{pod}/lease:
     parameters:
       - {$ref: "#/components/parameters/Namespace"}
@@ -405,7 +439,7 @@ paths:
       operationId: getKey
       tags: [keys]
       summary: Get a key
-      description: "A limited caller whose pods can have had a retired key, but did not hold it last, gets only `pubkey`, `state` and a `retiredReason` that the chain shows. Roles: admin, operator, auditor, viewer, pod."
+      description: "The path can also have the validator's post-quantum key, as 80 hexadecimal digits. A limited caller whose pods can have had a retired key, but did not hold it last, gets only `pubkey`, `state` and a `retiredReason` that the chain shows. Roles: admin, operator, auditor, viewer, pod."
       parameters:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -4761,6 +4795,13 @@ components:
             The keys stay in the cluster: the pod gets signatures from the remote signer, so
             `recipient` and `slashingProtection` must be absent. The first request of a pod
             UID decides this permanently (`custody-fixed`).
+        postQuantum:
+          type: boolean
+          description: |
+            The answer also has the validators' post-quantum keys. It needs `recipient`,
+            `slashingProtection` and `clock`. The caller deletes every post-quantum keystore
+            of the pod that the answer lacks, and signs only at leaves above each history.
+        clock: {type: string, format: date-time, description: "The caller's time. With `postQuantum`, it or a beacon node must agree with the leader's clock within a slot."}
     Recipient:
       type: object
       additionalProperties: false
@@ -4820,6 +4861,9 @@ components:
           items: {type: string}
         lostKeys: {type: integer, description: "Only in the answer to a request for keys: the lost keys that were subtracted from it, and `unboughtKeys`."}
         unboughtKeys: {type: integer, description: "Only in the answer to a request for keys: the keys that were subtracted from it, because the cluster does not buy them. Deposits wait for the Izar fork or for adopted keys, or another pod has taken the key of a pod with lost keys."}
+        afterIzar: {type: boolean, description: "Only in the answer to a request for keys: the Izar fork has begun, so BLS keys sign nothing. A pod without a validator then gets no `keys`, no `secrets` and the fence 0."}
+        postQuantumKeys: {type: array, items: {$ref: "#/components/schemas/PodPQKey"}, description: "Only in the answer to a request with `postQuantum`."}
+        accountSeeds: {$ref: "#/components/schemas/Sealed"}
         secrets: {$ref: "#/components/schemas/Sealed"}
     LostKeys:
       type: object
@@ -4947,6 +4991,7 @@ components:
             keys in this epoch or the one before; no wait with `slashingProtection`),
             `paused` (a pause withholds the keystores, or covers the only free keys),
             `quarantine` (keys will be free by time alone, are kept for a pod that may return, or await `confirm-stopped`, so none are paid for),
+            `next-slot` (post-quantum keys are disclosed once in a slot), `clocks-differ`,
             `seed-missing`, `sealed`, or a code of `GET /v1/deposits`.
         detail: {type: string}
         since: {type: string, format: date-time}
@@ -5367,8 +5412,9 @@ components:
           description: "The pods that serve the key: its holder while it is `held`, and the pods of a shared pool whose share has it."
           items: {$ref: "#/components/schemas/Pod"}
         reservedBy: {type: string, description: "namespace/pod of the request that reserves the key."}
-        retiredReason: {type: string, description: "exited, slashed, withdrawn, foreign (third-party deposit), operator, exported, canceled (its deposit was lost, and its terms have changed), or restored (its deposit was lost after a restore)."}
+        retiredReason: {type: string, description: "exited, slashed, withdrawn, consolidated or unregistered (ended by the Izar fork), foreign (third-party deposit), operator, exported, canceled (its deposit was lost, and its terms have changed), or restored (its deposit was lost after a restore)."}
         retiredDetail: {type: string, description: Details of the reason.}
+        afterIzar: {type: boolean, description: "Only for a key in quarantine without a pod: the chain can no longer show that its validator has stopped."}
         validatorStatus: {type: string, description: "Validator status on the beacon chain, such as active_ongoing; absent if it does not know the validator."}
         validatorIndex: {type: integer, format: int64, x-go-type-skip-optional-pointer: false, description: "From the beacon chain, with validatorStatus."}
         effectiveBalanceGwei: {type: integer, format: int64, description: "From the beacon chain, with validatorStatus."}
@@ -5446,6 +5492,7 @@ components:
       properties:
         number: {type: integer, format: int64, description: "Number of the restore, from 1; 0 if there was none."}
         open: {type: boolean, description: Whether the confirmation is missing.}
+        afterIzar: {type: boolean, description: "The Izar fork has begun, so the chain can no longer show that validators have stopped."}
         unused: {$ref: "#/components/schemas/Unused"}
         backupMade: {type: string, format: date-time}
         backupIndex: {type: integer, format: int64, description: Raft index of the backup.}
@@ -6361,6 +6408,7 @@ components:
           type: array
           description: The public keys that `/v1/pq/export-previews` lists. Without them, no post-quantum key is exported, and no imported account seed can be erased afterwards.
           items: {type: string}
+        clock: {type: string, format: date-time, description: "The caller's time. With `postQuantumKeys`, it or a beacon node must agree with the leader's clock within a slot."}
     ExportedKeys:
       type: object
       additionalProperties: false
@@ -6370,6 +6418,17 @@ components:
         pauses: {type: array, items: {$ref: "#/components/schemas/Pause"}, description: "The pauses that cover exported keys. They cannot stop the exported copies."}
         postQuantumKeys: {type: array, items: {$ref: "#/components/schemas/PQKeyFiles"}}
         accountSeeds: {$ref: "#/components/schemas/Sealed"}
+    PodPQKey:
+      type: object
+      description: A post-quantum key of a pod's validator. `accountSeeds` has 32 bytes for each one without an obstacle, in order.
+      additionalProperties: false
+      required: [pubkey, files]
+      properties:
+        pubkey: {type: string, description: The BLS public key of the validator.}
+        files: {$ref: "#/components/schemas/PQKeyFiles"}
+        xmssCacheSha256: {type: string}
+        vrfCacheSha256: {type: string}
+        obstacle: {type: string, description: "Why the pod does not get this key, and what to do."}
     PQKeyFiles:
       type: object
       description: The public content of a post-quantum key's files, without its caches.
@@ -6453,6 +6512,7 @@ components:
         publicKey: {type: string, description: Present if the key is built.}
         vrfRoot: {type: string, description: Present if the key is built.}
         otherOnChain: {type: boolean, description: The validator has sent or registered another key.}
+        endsAt: {type: string, format: date-time, description: "For a pruned key: from then on, no pod can get it."}
     PQTrees:
       type: object
       additionalProperties: false

@@ -24,7 +24,7 @@ const (
 type AllocateOptions struct {
 	Namespace, Pod, PodUID string
 	// Keys is the total number of keys for the pod. The pod gets fewer if it has lost some (see
-	// [Client.LostKeys]), or while deposits wait for the Izar fork.
+	// [Client.LostKeys]), or while deposits wait for the Izar fork. From that fork on, it can get none.
 	Keys int64
 	// Pool names the pool from which the keys come. An empty name means [DefaultPool].
 	Pool string
@@ -46,6 +46,9 @@ type AllocateOptions struct {
 	// SlashingProtection is the caller's promise to import the answer's slashing protection (the
 	// low watermarks) before it signs.
 	SlashingProtection bool
+	// PostQuantum also requests the validators' post-quantum keys, and needs SlashingProtection. The
+	// caller must sign only at leaves above their histories, and delete the pod's other ones.
+	PostQuantum bool
 	// Hold is how long the server may keep each request open while keys are pending. The maximum is
 	// a minute, and the default is 20 s. Progress is reported once per Hold.
 	Hold time.Duration
@@ -87,6 +90,7 @@ func (c *Client) AllocateKeys(ctx context.Context, options AllocateOptions, prog
 	}
 	request := options.request()
 	request.SlashingProtection = options.SlashingProtection
+	request.PostQuantum = options.PostQuantum
 	if err := checkRequest(request); err != nil {
 		return nil, refusedError{err}
 	}
@@ -192,6 +196,9 @@ func (c *Client) awaitAllocation(
 	var pending *wire.PendingAllocation
 	for wait := time.Duration(0); ; wait = hold {
 		began := c.config.Clock.Now()
+		if request.PostQuantum {
+			request.Clock = began
+		}
 		answer, err := c.allocate(ctx, request, wait, retryOptions)
 		if err != nil {
 			return nil, asPendingError(ctx, pending, markRefused(err, answer.uncertain || pending != nil))
@@ -264,11 +271,20 @@ func (c *Client) decryptAllocation(
 	if err := checkAllocation(clusterID, asked, c.minFence(asked, minFence), a); err != nil {
 		return nil, err
 	}
+	if len(a.Keys) == 0 {
+		return &KeySet{Allocation: a}, nil
+	}
 	if a.Secrets.Ciphertext == nil {
 		return nil, fmt.Errorf("%w: no secrets", ErrAnswer)
 	}
 	set, err := openSecrets(private, clusterID, asked, a)
 	if err != nil {
+		return nil, err
+	}
+	set.Allocation.AccountSeeds = wire.Sealed{}
+	set.PostQuantum, err = openPodPQKeys(private, clusterID, asked, a)
+	if err != nil {
+		set.Zero()
 		return nil, err
 	}
 	c.recordFence(asked, a.Fence)

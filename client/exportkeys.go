@@ -47,6 +47,7 @@ func (c *Client) ExportKeys(ctx context.Context, keys []validator.PublicKey, opt
 	}
 	for _, key := range options.PostQuantumKeys {
 		request.PostQuantumKeys = append(request.PostQuantumKeys, key.PublicKey.String())
+		request.Clock = c.config.Clock.Now()
 	}
 	answer, err := doAs[wire.ExportedKeys](ctx, c, call{
 		method: http.MethodPost,

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"path"
 	"slices"
 	"strconv"
 	"time"
@@ -50,18 +51,30 @@ func (c *Client) PutPQCache(ctx context.Context, key leanxmss.Key, tree leanxmss
 // PQCache downloads a cache. The server has compared it with its hash. If no member has it, the
 // error is a Problem of type [TypeCacheMissing].
 func (c *Client) PQCache(ctx context.Context, publicKey leanxmss.PublicKey, tree leanxmss.Tree) ([]byte, error) {
-	return c.pqCache(ctx, publicKey, tree, nil)
+	return c.pqCache(ctx, publicKey, tree, call{path: cachePath(publicKey, tree)})
 }
 
 // StalePQCache is [Client.PQCache] from any member, even if there is no leader.
 func (c *Client) StalePQCache(ctx context.Context, publicKey leanxmss.PublicKey, tree leanxmss.Tree) ([]byte, error) {
-	return c.pqCache(ctx, publicKey, tree, staleQuery())
+	return c.pqCache(ctx, publicKey, tree, call{path: cachePath(publicKey, tree), query: staleQuery()})
+}
+
+// PQCacheOfPod is [Client.PQCache] for a caller that may request this pod's keys. Like that request,
+// it waits for the cluster until the context ends.
+func (c *Client) PQCacheOfPod(
+	ctx context.Context, namespace, pod string, publicKey leanxmss.PublicKey, tree leanxmss.Tree,
+) ([]byte, error) {
+	if err := CheckPod(namespace, pod); err != nil {
+		return nil, err
+	}
+	name := path.Join(pathAllocations, namespace, pod, "caches", publicKey.String(), string(wire.PQTreeOf(tree)))
+	return c.pqCache(ctx, publicKey, tree, call{path: name, retryForever: true})
 }
 
 func staleQuery() url.Values { return url.Values{"consistency": {string(wire.ConsistencyStale)}} }
 
 func (c *Client) pqCache(
-	ctx context.Context, publicKey leanxmss.PublicKey, tree leanxmss.Tree, query url.Values,
+	ctx context.Context, publicKey leanxmss.PublicKey, tree leanxmss.Tree, q call,
 ) (content []byte, err error) {
 	read := func(header http.Header, body io.Reader) (err error) {
 		if got := header.Get("Content-Type"); got != wire.PQCacheType {
@@ -73,10 +86,8 @@ func (c *Client) pqCache(
 		}
 		return err
 	}
-	_, err = c.do(ctx, call{
-		method: http.MethodGet, path: cachePath(publicKey, tree), query: query, accept: wire.PQCacheType,
-		stream: &stream{readAnswer: read},
-	})
+	q.method, q.accept, q.stream = http.MethodGet, wire.PQCacheType, &stream{readAnswer: read}
+	_, err = c.do(ctx, q)
 	if err != nil {
 		return nil, fmt.Errorf("download the %s cache of key %s: %w", tree, publicKey, err)
 	}

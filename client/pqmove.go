@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/keysteward/keysteward/api/pqwire"
 	"github.com/keysteward/keysteward/api/wire"
@@ -133,19 +134,48 @@ func (c *Client) PreviewPQExport(ctx context.Context, pubkeys []validator.Public
 // caller zeroes them, even after an error.
 func openPQKeys(
 	private hpke.PrivateKey, info []byte, answer wire.ExportedKeys, wanted []leanxmss.Key,
-) (keys []MovedPQKey, _ error) {
+) ([]MovedPQKey, error) {
 	if len(wanted) == 0 {
 		return nil, nil
 	}
-	seeds, err := answer.AccountSeeds.Open(private, info)
+	keys, err := openSeeds(private, info, answer.AccountSeeds, answer.PostQuantumKeys)
+	isWanted := func(key MovedPQKey, w leanxmss.Key) bool { return key.Key == w && key.Registration != nil }
+	if err == nil && !slices.EqualFunc(keys, wanted, isWanted) {
+		err = fmt.Errorf("%w: expected the %d post-quantum keys of the preview, with their proofs",
+			ErrAnswer, len(wanted))
+	}
+	return keys, err
+}
+
+// openPodPQKeys is [openPQKeys] for an allocation.
+func openPodPQKeys(
+	private hpke.PrivateKey, clusterID string, asked wire.AllocationRequest, a wire.Allocation,
+) ([]MovedPQKey, error) {
+	var files []wire.PQKeyFiles
+	for _, key := range a.PostQuantumKeys {
+		if key.Obstacle == "" {
+			files = append(files, key.Files)
+		}
+	}
+	if len(files) == 0 {
+		return nil, nil
+	}
+	info := wire.SeedAllocationInfo(clusterID, asked.Namespace, asked.Pod, asked.PodUID)
+	return openSeeds(private, info, a.AccountSeeds, files)
+}
+
+func openSeeds(
+	private hpke.PrivateKey, info []byte, sealed wire.Sealed, files []wire.PQKeyFiles,
+) (keys []MovedPQKey, _ error) {
+	seeds, err := sealed.Open(private, info)
 	if err != nil {
 		return nil, fmt.Errorf("%w: account seeds: %w", ErrAnswer, err)
 	}
 	defer clear(seeds)
-	if len(answer.PostQuantumKeys) != len(wanted) || len(seeds) != len(wanted)*leanxmss.SeedLength {
-		return nil, fmt.Errorf("%w: expected %d post-quantum keys with their seeds", ErrAnswer, len(wanted))
+	if len(seeds) != len(files)*leanxmss.SeedLength {
+		return nil, fmt.Errorf("%w: expected %d post-quantum keys with their seeds", ErrAnswer, len(files))
 	}
-	for i, sent := range answer.PostQuantumKeys {
+	for i, sent := range files {
 		var key MovedPQKey
 		key.KeyFiles, err = pqwire.ParseKeyFiles(sent)
 		if err == nil {
@@ -155,10 +185,14 @@ func openPQKeys(
 			return keys, fmt.Errorf("%w: %w", ErrAnswer, err)
 		}
 		keys = append(keys, key)
-		if key.Key != wanted[i] || key.Registration == nil || key.Seed.CheckParameter(key.Key) != nil {
-			return keys, fmt.Errorf("%w: expected post-quantum key %s with its seed and proof",
-				ErrAnswer, wanted[i].PublicKey)
+		if key.Seed.CheckParameter(key.Key) != nil {
+			return keys, fmt.Errorf("%w: expected the seed of post-quantum key %s", ErrAnswer, key.Key.PublicKey)
 		}
 	}
 	return keys, nil
+}
+
+// KeyOfPQKey returns the validator that has a post-quantum key.
+func (c *Client) KeyOfPQKey(ctx context.Context, publicKey leanxmss.PublicKey) (wire.Key, error) {
+	return doAs[wire.Key](ctx, c, call{method: http.MethodGet, path: pathKeys + "/" + publicKey.String()})
 }

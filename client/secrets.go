@@ -22,7 +22,8 @@ type KeySet struct {
 	// Pauses is set by ExportKeys. It lists the signing pauses that apply to the exported keys. A
 	// pause cannot stop an exported copy from signing.
 	Pauses []wire.Pause
-	// PostQuantum is set by ExportKeys, in the order of ExportOptions.PostQuantumKeys.
+	// PostQuantum is set by ExportKeys, in the order of ExportOptions.PostQuantumKeys, and by
+	// AllocateKeys, in the order of those Allocation.PostQuantumKeys that have no obstacle.
 	PostQuantum []MovedPQKey
 }
 
@@ -57,6 +58,8 @@ func checkAllocation(clusterID string, asked wire.AllocationRequest, minFence in
 			ErrAnswer, cmp.Or(a.Pool, DefaultPool), cmp.Or(asked.Pool, DefaultPool))
 	case a.State != wire.AllocationStateHeld:
 		return fmt.Errorf("%w: allocation in state %s, expected %s", ErrAnswer, a.State, wire.AllocationStateHeld)
+	case len(a.Keys) == 0 && a.AfterIzar:
+		// The pod has no validator left, and so no fencing token.
 	case len(a.Keys) == 0, int64(len(a.Keys)+a.LostKeys) < asked.Keys:
 		return fmt.Errorf("%w: %d keys, expected %d", ErrAnswer, len(a.Keys), asked.Keys-int64(a.LostKeys))
 	case a.Fence < minFence:

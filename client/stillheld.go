@@ -85,7 +85,7 @@ func (c *Client) checkStillHeld(
 
 // Retired lists the caller's keys that the cluster has retired. No pod gets them again.
 type Retired struct {
-	// Ended are keys of exited, slashed or withdrawn validators, which sign nothing.
+	// Ended are keys of validators that have ended on the chain, which sign nothing.
 	Ended []validator.PublicKey
 	// Revoked are keys retired for another reason, usually by an operator. They must not
 	// sign.
@@ -93,7 +93,9 @@ type Retired struct {
 }
 
 // endingReasons contains the retirement reasons that put a key into Retired.Ended.
-var endingReasons = map[string]bool{"exited": true, "slashed": true, "withdrawn": true}
+var endingReasons = map[string]bool{
+	"exited": true, "slashed": true, "withdrawn": true, "consolidated": true, "unregistered": true,
+}
 
 func (r Retired) includes(key validator.PublicKey) bool {
 	for _, list := range [][]validator.PublicKey{r.Ended, r.Revoked} {

@@ -416,6 +416,16 @@ var (
 			"It is listed before the request is final, and also while the target's owner is unknown.",
 		},
 	})
+	PqPodsDeadline = declare(Kind{
+		code: "pq-pods-deadline", severity: "critical", area: "keys",
+		alert: "KeystewardIzarStakeAtRisk", runbook: "validators-are-not-ready-for-izar",
+		when: "pods still do so, from three days before Izar",
+	})
+	PqPodsUnready = declare(Kind{
+		code: "pq-pods-unready", severity: "warning", area: "keys",
+		alert: "KeystewardIzarUnprepared", runbook: "validators-are-not-ready-for-izar",
+		when: "Izar is scheduled, and pods of a pool use the remote signer or lack their [post-quantum keystores](../reference/post-quantum.md#keystores-for-pods)",
+	})
 	PqUnregistered = declare(Kind{
 		code: "pq-unregistered", severity: "warning", area: "keys",
 		alert: "KeystewardIzarUnprepared", runbook: "validators-are-not-ready-for-izar",
@@ -563,6 +573,14 @@ var (
 		code: "validator-slashed", severity: "critical", area: "keys",
 		alert: "KeystewardValidatorSlashed", runbook: "by-alert",
 		when: "a block has slashed a validator; the item lasts until 24 hours after its key is retired",
+	})
+	ValidatorsLost = declare(Kind{
+		code: "validators-lost", severity: "warning", area: "keys",
+		alert: "KeystewardNeedsAttention", runbook: "by-alert",
+		when: "within a day, a tenth of a pool's validators, and at least five, have begun to exit or consolidate without an order of the cluster, or Izar has exited any",
+		notes: []string{
+			"An exit that was signed more than a day earlier is no order.",
+		},
 	})
 	VotesWrong = declare(Kind{
 		code: "votes-wrong", severity: "warning", area: "keys",

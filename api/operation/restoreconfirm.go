@@ -56,6 +56,9 @@ func (s *Service) confirmRestore(c *httpserver.Call, body wire.RestoreWord) (htt
 			return httpserver.Answer{}, problem.New(problem.RestoreIncomplete, "%v", err)
 		}
 	}
+	if c.Node().View().IsAfterIzar() {
+		detail += "; from Izar on, the chain cannot show that"
+	}
 	confirmation.Proof = &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: c.Caller.Name, Detail: detail}
 	answer, err := c.Change(cmd)
 	if err == nil && body.HoldDeposits && !c.Node().View().PaymentsHeld() {

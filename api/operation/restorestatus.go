@@ -46,7 +46,7 @@ func (s *Service) getRestore(c *httpserver.Call) (httpserver.Answer, error) {
 func (s *Service) restoreOf(view *fsm.View) wire.Restore {
 	r := view.Meta().GetRestore()
 	w := wire.Restore{
-		Number: httpserver.Int(r.GetNumber()), Open: r.GetOpen(),
+		Number: httpserver.Int(r.GetNumber()), Open: r.GetOpen(), AfterIzar: view.IsAfterIzar(),
 		BackupMade: httpserver.Time(r.GetMadeWallMs()), BackupIndex: httpserver.Int(r.GetIndex()), By: r.GetBy(),
 		At:          httpserver.Time(r.GetWallMs()),
 		ConfirmedBy: r.GetConfirmedBy(), ConfirmedAt: httpserver.Time(r.GetConfirmedWallMs()),

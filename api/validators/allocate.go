@@ -7,6 +7,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/internal/problem"
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -37,6 +38,13 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 		}
 	}
 	body.command = s.allocationCommand(c.Node().View(), body)
+	if body.PostQuantum {
+		body.leafClock, err = s.checkedClock(c.Context(), body.Clock)
+		if err != nil {
+			reason := wire.Reason{Code: reasonClocksDiffer, Detail: err.Error()}
+			return waitForKeystores(c.Node().View(), body, reason), nil
+		}
+	}
 	poll := beginPoll(c, body, wait)
 	defer poll.slot.Leave()
 	return s.awaitKeys(c, body, poll)
@@ -56,6 +64,9 @@ func (s *Service) awaitKeys(c *httpserver.Call, body allocationBody, poll *alloc
 		if s.signedRecently(view, body, outlook.Held) && !corrects {
 			return waitForKeystores(view, body, recentlySigned), nil
 		}
+		if body.PostQuantum && view.AwaitsLeaves(outlook.Held, body.leafClock.now().GetSlot()) && !corrects {
+			return waitForKeystores(view, body, nextSlot), nil
+		}
 		if err := poll.admitAgain(); err != nil {
 			return httpserver.Answer{}, err
 		}
@@ -70,7 +81,7 @@ func (s *Service) awaitKeys(c *httpserver.Call, body allocationBody, poll *alloc
 			return httpserver.Answer{}, err
 		}
 		if got.NoneLeft != nil {
-			return httpserver.Answer{}, got.NoneLeft
+			return s.answerNoneLeft(c, body, got.NoneLeft)
 		}
 		if isGranted(got, body) {
 			return s.answerGranted(c, body, got)
@@ -91,8 +102,11 @@ func isGranted(got fsm.Allocated, body allocationBody) bool {
 // allocationCommand returns the command for a request, with what this leader's settings allow.
 func (s *Service) allocationCommand(view *fsm.View, body allocationBody) *fsmpb.Command {
 	keys := uint32(body.Keys) //nolint:gosec // checked against MaxKeysPerPod
+	poolOnly := s.cfg.PoolOnly
 	var cannotPay, acceptsFewer bool
-	if view.Meta().GetFeatureLevel() >= fsm.ReturnLevel {
+	if view.IsAfterIzar() {
+		poolOnly, cannotPay, acceptsFewer = false, true, true
+	} else if view.Meta().GetFeatureLevel() >= fsm.ReturnLevel {
 		hasSeed := view.Secret(fsm.SecretSeed) != nil
 		cannotPay = s.cfg.Unfunded || !hasSeed || s.cfg.Izar.Applies()
 		acceptsFewer = s.cfg.Izar.Applies() && hasSeed && view.MayPayFor(view.Pool(body.Pool).GetId())
@@ -100,13 +114,13 @@ func (s *Service) allocationCommand(view *fsm.View, body allocationBody) *fsmpb.
 	if body.RemoteSigner {
 		return fsmpb.NewCommand(&fsmpb.AllocateToSigner{
 			Pod: body.pod(), Keys: keys, Pool: body.Pool, Shrink: body.Shrink,
-			PoolOnly: s.cfg.PoolOnly, CannotPay: cannotPay, AcceptsFewer: acceptsFewer,
+			PoolOnly: poolOnly, CannotPay: cannotPay, AcceptsFewer: acceptsFewer,
 		})
 	}
 	return fsmpb.NewCommand(&fsmpb.Allocate{
 		Pod: body.pod(), Keys: keys, Pool: body.Pool,
 		Disclose: body.Recipient != nil, SlashingProtection: body.SlashingProtection,
-		PoolOnly: s.cfg.PoolOnly, CannotPay: cannotPay, AcceptsFewer: acceptsFewer,
+		PoolOnly: poolOnly, CannotPay: cannotPay, AcceptsFewer: acceptsFewer,
 	})
 }
 
@@ -117,7 +131,25 @@ func proposeAllocation(c *httpserver.Call, body allocationBody) (fsm.Allocated, 
 			return fsm.Allocated{}, refusal
 		}
 	}
-	return httpserver.ProposeFor[fsm.Allocated](c, proto.CloneOf(body.command))
+	cmd := proto.CloneOf(body.command)
+	if body.PostQuantum {
+		cmd.GetAllocate().PostQuantum = body.leafClock.now()
+	}
+	return httpserver.ProposeFor[fsm.Allocated](c, cmd)
+}
+
+// answerNoneLeft lets a pod start without keys from Izar on. The fork can end all validators of many
+// pods, and each would stop a rollout.
+func (s *Service) answerNoneLeft(c *httpserver.Call, body allocationBody, refusal error) (httpserver.Answer, error) {
+	view := c.Node().View()
+	if !view.IsEmptyPod(body.pod()) {
+		return httpserver.Answer{}, refusal
+	}
+	empty := emptyAllocation(view, body)
+	if body.SlashingProtection {
+		empty.SlashingProtection = s.watermarks(c.Context(), view, nil)
+	}
+	return httpserver.OK(empty), nil
 }
 
 // answerGranted answers 200, or 202 if the pod holds the keys but must not get their secrets yet.
@@ -127,6 +159,7 @@ func (s *Service) answerGranted(c *httpserver.Call, body allocationBody, got fsm
 	granted := new(allocationOf(view, a))
 	granted.LostKeys = int(got.Lost + got.Unbought)
 	granted.UnboughtKeys = int(got.Unbought)
+	granted.AfterIzar = view.IsAfterIzar()
 	if body.SlashingProtection {
 		granted.SlashingProtection = s.watermarks(c.Context(), view, a)
 	}
@@ -139,7 +172,13 @@ func (s *Service) answerGranted(c *httpserver.Call, body allocationBody, got fsm
 	if got.Withheld != nil {
 		return answerWithheld(view, body, got.Withheld)
 	}
+	if got.AwaitsLeaves {
+		return waitForKeystores(view, body, nextSlot), nil
+	}
 	secrets, err := s.disclose(c.Context(), view, *body.Recipient, a)
+	if err == nil {
+		err = s.disclosePQKeys(c, *body.Recipient, got.PostQuantum, granted)
+	}
 	if err != nil {
 		return httpserver.Answer{}, err
 	}

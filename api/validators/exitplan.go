@@ -11,6 +11,7 @@ import (
 	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/refusaltext"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/conditions"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -98,6 +99,9 @@ func (c Chain) predictExit(
 	}
 	p.WithdrawableAt = c.startOf(withdrawable)
 	p.Obstacle = conditions.Refusal(conditions.Exit, facts)
+	if view.IsAfterIzar() && !params.exiting {
+		p.Obstacle = refusaltext.Of(fsm.RefuseIzarExit().Detail)
+	}
 	p.Warnings = conditions.Warnings(conditions.Exit, conditions.Facts{WithdrawalsUnknown: v.PendingUnknown})
 	params.obstacle = p.Obstacle
 	return p, params

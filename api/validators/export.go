@@ -26,7 +26,7 @@ func (s *Service) exportKeys(c *httpserver.Call, body wire.KeyExport) (httpserve
 		return httpserver.Answer{}, err
 	}
 	export := &fsmpb.ExportKeys{Pubkeys: pubkeys, ExportId: body.ExportID, Force: body.Force, Again: body.Again}
-	seeds, err := s.includePQKeys(c, export, body.PostQuantumKeys)
+	seeds, err := s.includePQKeys(c, export, body)
 	defer clear(seeds)
 	if err != nil {
 		return httpserver.Answer{}, err

@@ -179,7 +179,7 @@ func derivationPath(k *fsmpb.Key) string {
 
 // showImported fills in the fields of w that describe an import, a deposit made outside the
 // cluster, and a quarantine that is not tied to a pod.
-func showImported(w *wire.Key, k *fsmpb.Key) {
+func showImported(w *wire.Key, view *fsm.View, k *fsmpb.Key) {
 	w.Imported = k.GetImported()
 	w.Returned = k.GetReturned()
 	w.NoDeposit = hasNoDeposit(k)
@@ -192,12 +192,16 @@ func showImported(w *wire.Key, k *fsmpb.Key) {
 	if !fsm.IsQuarantinedWithoutPod(k) {
 		return
 	}
-	w.RestsUntil = quarantineEnd(k)
+	w.RestsUntil = quarantineEnd(view, k)
+	w.AfterIzar = view.IsAfterIzar()
 	w.ActiveEpoch = httpserver.Int(k.GetProof().GetActiveEpoch())
 	if fsm.IsUnplaced(k) {
 		w.RestsUntil += "; and until an admin assigns it to a pool with keysteward keys move"
 	}
-	if fsm.WaitsForDeposit(k) {
+	if fsm.WaitsForDeposit(k) && view.IsAfterIzar() {
+		w.RestsUntil += "; and until its validator is found, which from Izar on needs its post-quantum key: " +
+			"import that too"
+	} else if fsm.WaitsForDeposit(k) {
 		w.RestsUntil += "; and until a final deposit for it is found on the chain, " +
 			"or you run keysteward keys confirm-stopped --without-deposit"
 	}
@@ -205,7 +209,7 @@ func showImported(w *wire.Key, k *fsmpb.Key) {
 
 // quarantineEnd describes what must happen for a key to leave quarantine. It handles keys that are
 // not part of an allocation.
-func quarantineEnd(k *fsmpb.Key) string {
+func quarantineEnd(view *fsm.View, k *fsmpb.Key) string {
 	switch {
 	case k.GetRestored() && k.GetProof() == nil:
 		return "until the restore is confirmed: run keysteward restore status"
@@ -217,6 +221,9 @@ func quarantineEnd(k *fsmpb.Key) string {
 		return fmt.Sprintf("until the stop is confirmed again, because the key signed in epoch %d: "+
 			"stop the other validator client permanently, then run keysteward keys confirm-stopped",
 			k.GetProof().GetActiveEpoch())
+	case fsm.WaitsForChain(k) && view.IsAfterIzar():
+		return fmt.Sprintf("until the waiting period after the confirmation by %s ends, unless the key is seen "+
+			"signing; from Izar on, the chain cannot show that it has stopped", k.GetProof().GetBy())
 	case fsm.WaitsForChain(k):
 		return fmt.Sprintf(
 			"until the waiting period after the confirmation by %s ends, and the key has been inactive on the "+

@@ -63,7 +63,7 @@ func (s *Service) keyWithQueuePosition(c *httpserver.Call, k *fsmpb.Key) wire.Ke
 }
 
 func (s *Service) getKey(c *httpserver.Call) (httpserver.Answer, error) {
-	pubkey, err := pathPubkey(c)
+	pubkey, err := pubkeyOfAnyKey(c)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
@@ -103,8 +103,7 @@ func mayLearnOfRetirement(c *httpserver.Call, k *fsmpb.Key) bool {
 // bareRetiredKey says only that a key is retired. It has the reason if the chain shows it to all.
 func bareRetiredKey(k *fsmpb.Key) wire.Key {
 	w := wire.Key{Pubkey: httpserver.Hex(k.GetPubkey()), State: wire.KeyStateRetired}
-	switch reason := k.GetRetiredReason(); reason {
-	case fsm.RetiredExited, fsm.RetiredSlashed, fsm.RetiredWithdrawn:
+	if reason := k.GetRetiredReason(); fsm.IsEndingReason(reason) {
 		w.RetiredReason = reason
 	}
 	return w

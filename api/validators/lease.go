@@ -45,10 +45,28 @@ func (s *Service) renewLease(c *httpserver.Call) (httpserver.Answer, error) {
 	if !begin && holdsKeys && a.GetLeaseUntilMs() == 0 {
 		return httpserver.OK(s.leaseOf(c, pod)), nil
 	}
+	if c.Node().View().IsEmptyPod(pod) {
+		return s.leaseOfEmptyPod(c, pod)
+	}
 	if _, err := c.Propose(fsmpb.NewCommand(renewal)); err != nil {
 		return httpserver.Answer{}, notHolderProblem(err)
 	}
 	return httpserver.OK(s.leaseOf(c, pod)), nil
+}
+
+// leaseOfEmptyPod lets a pod without validators run. The barrier keeps a former leader from
+// answering so after the pod has got keys.
+func (s *Service) leaseOfEmptyPod(c *httpserver.Call, pod *fsmpb.Pod) (httpserver.Answer, error) {
+	if err := c.ReadBarrier(); err != nil {
+		return httpserver.Answer{}, err
+	}
+	view := c.Node().View()
+	if !view.IsEmptyPod(pod) {
+		return httpserver.Answer{}, problem.New(problem.OutcomeUnknown, "the pod has just got keys: repeat the request")
+	}
+	return httpserver.OK(&wire.Lease{
+		ClusterID: view.Meta().GetClusterId(), DurationMs: s.cfg.LeaseDuration.Milliseconds(), Begun: true,
+	}), nil
 }
 
 func (s *Service) leaseOf(c *httpserver.Call, pod *fsmpb.Pod) *wire.Lease {

@@ -15,6 +15,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/refusaltext"
 	"github.com/keysteward/keysteward/node/ethereum/izar"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 	"github.com/keysteward/keysteward/node/format"
 )
@@ -31,6 +32,8 @@ const (
 
 	reasonAdoptedKeys    = string(waiting.AdoptedKeys)
 	reasonRecentlySigned = "recently-signed"
+	reasonNextSlot       = "next-slot"
+	reasonClocksDiffer   = "clocks-differ"
 )
 
 const awaitedImports = "; imported keys are also awaited, until " + untilConfirmed
@@ -46,7 +49,7 @@ func pendingStatus(view *fsm.View, c *access.Caller, body allocationBody) wire.P
 	comesFirst := slices.Contains([]string{reasonOtherUID, reasonPaused, reasonAdoptedKeys}, p.Reason.Code)
 	if waitsForIzar && view.NeedsDeposit(r) && !comesFirst {
 		// The deposit status names any other obstacle first, but this one outlasts them.
-		detail := "no keys are bought, because " + izar.Explanation + keptKeysText(view, r)
+		detail := "no keys are bought, because " + izar.Explain(view) + keptKeysText(view, r)
 		if view.AwaitsConfirmation(r) {
 			detail += awaitedImports
 		}
@@ -181,7 +184,7 @@ func reasonFor(
 	case reasonPoolEmpty:
 		reason.Detail = fmt.Sprintf("pool %s lacks %s: %s",
 			view.PoolName(r.GetPool()), format.Plural(p.Missing, "free key"),
-			whyUnpaid(view.PoolByID(r.GetPool())))
+			whyUnpaid(view, view.PoolByID(r.GetPool())))
 	case reasonAdoptedKeys:
 		reason.Detail = waiting.ForAdoptedKeys(view.AdoptionHold(r.GetPool())).Detail
 	case reasonSeedMissing:
@@ -230,8 +233,10 @@ func endOfQuarantine(view *fsm.View, r *fsmpb.Request) string {
 	return "about " + end.UTC().Format("2006-01-02 15:04:05 UTC")
 }
 
-func whyUnpaid(pool *fsmpb.Pool) string {
+func whyUnpaid(view *fsm.View, pool *fsmpb.Pool) string {
 	switch s := pool.GetSettings(); {
+	case view.IsAfterIzar():
+		return validator.IzarEnd + ", so the pod starts with the keys that there are, once no other pod's keys are expected"
 	case s.GetExternal():
 		return "another party pays for them; see keysteward keys generate"
 	case s.GetMaxKeys() > 0 && pool.GetCounted() >= uint64(s.GetMaxKeys()):
@@ -253,7 +258,7 @@ func otherUIDText(m *fsmpb.Meta, a *fsmpb.Allocation) string {
 // the request is blocked by something that needs an operator or takes a long time.
 func retryAfter(p wire.PendingAllocation) time.Duration {
 	switch p.Reason.Code {
-	case reasonGenerating, reasonDepositing, reasonOtherUID:
+	case reasonGenerating, reasonDepositing, reasonOtherUID, reasonNextSlot:
 		return time.Second
 	}
 	return 5 * time.Second

@@ -27,6 +27,8 @@ func (s *Service) cacheRoutes() []httpserver.Route {
 	return []httpserver.Route{
 		op(http.MethodGet, "/v1/pq/caches", anyOwner.WithSessions(), httpserver.Reads, listCaches),
 		op(http.MethodGet, one, owners.WithSessions(), httpserver.Reads, s.downloadCache),
+		op(http.MethodGet, "/v1/allocations/{namespace}/{pod}/caches/{publicKey}/{tree}", releasers.NoSessions(),
+			httpserver.Reads, s.downloadCacheOfPod),
 		op(http.MethodPut, one, owners.NoSessions(), httpserver.OnLeader, s.uploadCache, "vrfRoot").WithLargeBody(),
 		op(http.MethodPost, "/v1/pq/missing-caches", anyOwner.NoSessions(), httpserver.OnLeader,
 			httpserver.WithBody(s.missingCaches)),
@@ -118,6 +120,21 @@ func (s *Service) uploadCache(c *httpserver.Call) (httpserver.Answer, error) {
 		err = problem.New(problem.MalformedBody, "the upload has stalled: repeat it")
 	}
 	return httpserver.Answer{Status: http.StatusNoContent}, roomProblem(c, err)
+}
+
+// downloadCacheOfPod answers alike for every key that the pod does not hold, whether it exists or not.
+func (s *Service) downloadCacheOfPod(c *httpserver.Call) (httpserver.Answer, error) {
+	var publicKey leanxmss.PublicKey
+	if err := publicKey.UnmarshalText([]byte(c.Param("publicKey"))); err != nil {
+		return httpserver.Answer{}, problem.BadField("publicKey", "not a post-quantum public key: %s", err)
+	}
+	k := c.View.PQKey(publicKey[:])
+	pod := &fsmpb.Pod{Namespace: c.Object.Namespace, Name: c.Object.Pod}
+	if k == nil || c.View.Key(k.GetPubkey()).GetHolder().FullName() != pod.FullName() || !ownsPQKey(c, c.View, k) {
+		return httpserver.Answer{}, problem.New(problem.NotFound,
+			"pod %s holds no validator with the post-quantum key %s", pod.FullName(), publicKey)
+	}
+	return s.downloadCache(c)
 }
 
 func (s *Service) downloadCache(c *httpserver.Call) (httpserver.Answer, error) {

@@ -64,7 +64,8 @@ func (s *Service) pqKeysToExport(c *httpserver.Call, pubkeys [][]byte) (keys []*
 // includePQKeys adds the wanted post-quantum keys to an export, and returns their seeds. It runs
 // before the export, which must not retire a validator whose seed cannot be delivered. The caller
 // clears the seeds, even after an error.
-func (s *Service) includePQKeys(c *httpserver.Call, export *fsmpb.ExportKeys, wanted []string) ([]byte, error) {
+func (s *Service) includePQKeys(c *httpserver.Call, export *fsmpb.ExportKeys, body wire.KeyExport) ([]byte, error) {
+	wanted := body.PostQuantumKeys
 	if len(wanted) == 0 {
 		return nil, nil
 	}
@@ -77,9 +78,14 @@ func (s *Service) includePQKeys(c *httpserver.Call, export *fsmpb.ExportKeys, wa
 		return nil, problem.New(problem.WrongState,
 			"the post-quantum keys of these validators are not those of the preview: repeat the command")
 	}
+	clock, err := s.checkedClock(c.Context(), body.Clock)
+	if err != nil {
+		return nil, problem.New(problem.WrongState, "%v", err)
+	}
+	export.LeafTime = clock.now()
 	seeds := make([]byte, 0, len(keys)*leanxmss.SeedLength)
 	for _, k := range keys {
-		seed, err := s.seedToExport(c, k)
+		seed, err := s.seedToDisclose(c, k)
 		if err != nil {
 			return seeds, fmt.Errorf("get the account seed of key %x: %w", k.GetPubkey(), err)
 		}
@@ -90,7 +96,7 @@ func (s *Service) includePQKeys(c *httpserver.Call, export *fsmpb.ExportKeys, wa
 	return seeds, nil
 }
 
-func (s *Service) seedToExport(c *httpserver.Call, k *fsmpb.PQKey) ([]byte, error) {
+func (s *Service) seedToDisclose(c *httpserver.Call, k *fsmpb.PQKey) ([]byte, error) {
 	seed, err := s.cfg.Sealer.AccountSeed(c.Context(), k)
 	if err != nil {
 		return nil, err
@@ -110,31 +116,35 @@ func (s *Service) filesOfExport(view *fsm.View, export *fsmpb.ExportKeys) ([]wir
 	for i, parameter := range export.GetPqParameters() {
 		k := view.PQKey(parameter)
 		signed := exportedHistory(view.HistoryForOthers(view.Key(k.GetPubkey()), export.GetExportId(), now))
-		key := pq.KeyOf(k)
-		files := pqfile.KeyFiles{
-			ChainID: k.GetChainId(), Key: key, GenesisValidatorsRoot: s.cfg.Chain.GenesisValidatorsRoot,
-			History: signinghistory.LeafKey{
-				PublicKey: key.PublicKey, Block: signed.Block, Attestation: signed.Attestation,
-			},
-			Registration: &pqfile.Request{
-				Pubkey: signed.PublicKey, PublicKey: key.PublicKey, VRFRoot: key.VRFRoot,
-				SweepThreshold: thresholdOf(view, k), Proof: (*leanxmss.Signature)(k.GetTrees().GetProof()),
-			},
-		}
-		for _, r := range k.GetUsedLeaves() {
-			files.History.Used = append(files.History.Used,
-				signinghistory.LeafRange{First: r.GetFirst(), Last: r.GetLast()})
-		}
-		if k.GetAccount() != nil {
-			files.Path = new(pq.PathOf(k))
+		files := s.filesOf(k, k.GetUsedLeaves())
+		files.History.Block, files.History.Attestation = signed.Block, signed.Attestation
+		files.Registration = &pqfile.Request{
+			Pubkey: signed.PublicKey, PublicKey: files.Key.PublicKey, VRFRoot: files.Key.VRFRoot,
+			SweepThreshold: thresholdOf(view, k), Proof: (*leanxmss.Signature)(k.GetTrees().GetProof()),
 		}
 		var err error
-		list[i], err = pqwire.KeyFiles(&files)
+		list[i], err = pqwire.KeyFiles(files)
 		if err != nil {
 			return nil, err
 		}
 	}
 	return list, nil
+}
+
+// filesOf describes a key whose history has these leaves.
+func (s *Service) filesOf(k *fsmpb.PQKey, used []*fsmpb.LeafRange) *pqfile.KeyFiles {
+	key := pq.KeyOf(k)
+	files := &pqfile.KeyFiles{
+		ChainID: k.GetChainId(), Key: key, GenesisValidatorsRoot: s.cfg.Chain.GenesisValidatorsRoot,
+		History: signinghistory.LeafKey{PublicKey: key.PublicKey},
+	}
+	for _, r := range used {
+		files.History.Used = append(files.History.Used, signinghistory.LeafRange{First: r.GetFirst(), Last: r.GetLast()})
+	}
+	if k.GetAccount() != nil {
+		files.Path = new(pq.PathOf(k))
+	}
+	return files
 }
 
 // thresholdOf returns the sweep threshold of the validator's request, or 0 if it has none.

@@ -254,7 +254,11 @@ func (s *Service) commitPQImport(c *httpserver.Call, keys []*importedPQKey) erro
 	}
 	defer release()
 	for _, k := range keys {
-		err = s.cfg.Sealer.ImportPQKey(c.Context(), k.command(), k.seed, c.Caller.Proto(), c.RequestID())
+		cmd := k.command()
+		if s.cfg.Chain != nil {
+			cmd.Slot = s.cfg.Chain.timeAt(time.Now()).Slot
+		}
+		err = s.cfg.Sealer.ImportPQKey(c.Context(), cmd, k.seed, c.Caller.Proto(), c.RequestID())
 		if err != nil {
 			return err
 		}

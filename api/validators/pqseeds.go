@@ -60,7 +60,9 @@ func (s *Service) discloseAccountSeeds(c *httpserver.Call, body wire.PQSeedReque
 		}
 	}
 	for _, g := range choices {
-		answer.Keys = append(answer.Keys, pqChoiceOf(g))
+		choice := pqChoiceOf(g)
+		choice.EndsAt = s.prunedKeyEnd(g.key)
+		answer.Keys = append(answer.Keys, choice)
 	}
 	return uncachedAnswer(answer), nil
 }

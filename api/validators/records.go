@@ -76,7 +76,7 @@ func keyOf(c *httpserver.Call, view *fsm.View, k *fsmpb.Key) wire.Key {
 	if k.GetPaused() {
 		w.Pause = pauseOf(view.Pause(fsm.KeyTarget(k.GetPubkey())))
 	}
-	showImported(&w, k)
+	showImported(&w, view, k)
 	w.RetiredReason = conditions.RetiredReason(k)
 	w.RetiredDetail = k.GetRetiredDetail()
 	w.ValidatorStatus = k.GetValidatorStatus()

@@ -30,6 +30,8 @@ type allocationBody struct {
 
 	// command is what the request proposes.
 	command *fsmpb.Command
+	// leafClock is set if the request is for post-quantum keys too.
+	leafClock leafClock
 }
 
 func (b *allocationBody) outlook(view *fsm.View) fsm.AllocationOutlook {
@@ -82,6 +84,12 @@ func (s *Service) checkRequest(c *httpserver.Call, r allocationBody) error {
 	if r.RemoteSigner && (r.Recipient != nil || r.SlashingProtection) {
 		return problem.BadField("remoteSigner",
 			"keys that use the remote signer have no keystores: omit recipient and slashingProtection")
+	}
+	if r.PostQuantum && (r.Recipient == nil || !r.SlashingProtection) {
+		return problem.BadField("postQuantum", "requires recipient and slashingProtection")
+	}
+	if r.PostQuantum && c.Node().View().Meta().GetFeatureLevel() < fsm.ReturnLevel {
+		return problem.New(problem.WrongState, "post-quantum keys need feature level 15: upgrade all members")
 	}
 	if r.SlashingProtection && s.cfg.Chain == nil {
 		return problem.New(problem.NoWatermarks,

@@ -54,7 +54,7 @@ func (s *Service) changeStake(c *httpserver.Call, body wire.StakeOperation) (htt
 			"get the transaction for that address's wallet from /v1/stake-preview",
 			v.Owner(), planner.Account)
 	}
-	if err := s.checkTopUp(op); err != nil {
+	if err := s.checkTopUp(c.Node().View(), op); err != nil {
 		return httpserver.Answer{}, err
 	}
 	plan := &fsmpb.PlanStakeChange{

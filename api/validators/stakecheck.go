@@ -1,6 +1,7 @@
 package validators
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/conditions"
 	"github.com/keysteward/keysteward/node/ethereum/stake"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -83,6 +85,9 @@ func (s *Service) previewOf(
 // keepRunningWarning says until when a validator can have duties if it exits now.
 func (s *Service) keepRunningWarning(c *httpserver.Call) string {
 	const warning = "keep the validator running until its key is retired: it can have sync committee duties "
+	if c.Node().View().IsAfterIzar() {
+		return "keep the validator running until its key is retired: it has duties until its exit epoch"
+	}
 	if s.cfg.Beacon != nil && s.cfg.Chain != nil {
 		if rules, err := s.cfg.Beacon.Rules(c.Context()); err == nil {
 			end := rules.SyncDutyEnd(s.cfg.Chain.epochAt(time.Now()) + rules.ExitDelay)
@@ -124,7 +129,8 @@ type validatorLookup func(
 	*httpserver.Call, beacon.QueueUse, ...validator.PublicKey,
 ) (map[validator.PublicKey]*beacon.Validator, error)
 
-// checkStake checks that an operation is possible, and returns its validator and any warnings.
+// checkStake checks that an operation is possible, and returns its validator and any warnings. From
+// the Izar fork on, it adds the validators' new keys to the operation.
 func (s *Service) checkStake(
 	c *httpserver.Call, op *fsmpb.StakeOperation, warns bool, lookUp validatorLookup,
 ) (v stake.Validator, warnings []string, err error) {
@@ -133,6 +139,9 @@ func (s *Service) checkStake(
 			"the servers have no execution client: start them with --execution-rpc")
 	}
 	view := c.Node().View()
+	if op.GetKind() == fsmpb.StakeOperation_KIND_TOP_UP && view.IsAfterIzar() {
+		return v, nil, fmt.Errorf("%w: %s", stake.ErrImpossible, validator.IzarEnd)
+	}
 	roles := stake.Roles(op)
 	pubkeys := [][]byte{op.GetPubkey(), op.GetTarget()}
 	sides := make([]stake.Validator, len(roles))
@@ -147,6 +156,10 @@ func (s *Service) checkStake(
 		facts[i].Key = view.Key(pubkeys[i])
 	}
 	receiver := len(sides) - 1
+	op.IzarKey = sides[0].IzarKey
+	if receiver > 0 {
+		op.IzarTarget = sides[receiver].IzarKey
+	}
 	ownerWarning, err := s.cfg.Stakes.CheckReceiver(view, op, sides[receiver].Credentials)
 	if err != nil {
 		return v, nil, err
@@ -236,7 +249,9 @@ func (s *Service) lookUpValidator(
 }
 
 func stakeOnChain(view *fsm.View, pubkey validator.PublicKey, v *beacon.Validator) stake.Validator {
+	fork := cmp.Or(v.Izar, &beaconapi.IzarRecord{})
 	return stake.Validator{
+		IzarKey: fork.Key, MaxGwei: fork.MaxEffectiveGwei,
 		PublicKey: pubkey, Credentials: v.WithdrawalCredentials, BalanceGwei: v.BalanceGwei, Status: v.Status,
 		Low:         v.EffectiveGwei > 0 && v.EffectiveGwei < validator.ActivationGwei,
 		PendingGwei: v.PendingGwei, LastPendingEpoch: v.LastPendingEpoch, PendingUnknown: v.PendingUnknown,

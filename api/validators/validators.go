@@ -142,6 +142,8 @@ type Config struct {
 	// is the first slot of the epoch in which they are made. The function is nil without a beacon
 	// node.
 	JustifiedEpoch func(ctx context.Context, firstSlot uint64) (uint64, error)
+	// HeadSlot returns the slot of the newest block. It is nil without a beacon node.
+	HeadSlot func(context.Context) (uint64, error)
 	// PrevailingJustified returns the justified epoch that most beacon nodes show, or own if that
 	// is no valid second opinion. It may be nil.
 	PrevailingJustified func(ctx context.Context, slotsPerEpoch, own uint64) uint64

@@ -12,3 +12,8 @@ func SeedImportInfo(clusterID string) []byte {
 func SeedExportInfo(clusterID, exportID string) []byte {
 	return lengthPrefixed("keysteward/v1/export-account-seeds", clusterID, exportID)
 }
+
+// SeedAllocationInfo returns the HPKE info of the account seeds that a pod gets.
+func SeedAllocationInfo(clusterID, namespace, pod, podUID string) []byte {
+	return lengthPrefixed("keysteward/v1/allocation-account-seeds", clusterID, namespace, pod, podUID)
+}

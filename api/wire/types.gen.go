@@ -1007,6 +1007,24 @@ func (e GetAllocationParamsConsistency) Valid() bool {
 	}
 }
 
+// Defines values for GetPodPQCacheParamsConsistency.
+const (
+	GetPodPQCacheParamsConsistencyLinearizable GetPodPQCacheParamsConsistency = "linearizable"
+	GetPodPQCacheParamsConsistencyStale        GetPodPQCacheParamsConsistency = "stale"
+)
+
+// Valid indicates whether the value is a known member of the GetPodPQCacheParamsConsistency enum.
+func (e GetPodPQCacheParamsConsistency) Valid() bool {
+	switch e {
+	case GetPodPQCacheParamsConsistencyLinearizable:
+		return true
+	case GetPodPQCacheParamsConsistencyStale:
+		return true
+	default:
+		return false
+	}
+}
+
 // Defines values for ListAuditParamsConsistency.
 const (
 	ListAuditParamsConsistencyLinearizable ListAuditParamsConsistency = "linearizable"
@@ -1933,6 +1951,15 @@ type AddressCount struct {
 
 // Allocation defines model for Allocation.
 type Allocation struct {
+	// AccountSeeds One HPKE message in base mode with HKDF-SHA256 and AES-256-GCM, without associated data:
+	// the encapsulated key (32 bytes for KEM 32, 1120 for KEM 25722), then the ciphertext. HPKE's
+	// `info` is a series of texts, each preceded by its length in 4 bytes, big endian. For an
+	// allocation they are `keysteward/v1/allocation-secrets`, cluster ID, namespace, pod and UID.
+	// docs/reference/http-api.md has the other uses, the plaintexts and a test vector.
+	AccountSeeds Sealed `json:"accountSeeds,omitempty,omitzero"`
+
+	// AfterIzar Only in the answer to a request for keys: the Izar fork has begun, so BLS keys sign nothing. A pod without a validator then gets no `keys`, no `secrets` and the fence 0.
+	AfterIzar bool   `json:"afterIzar,omitempty,omitzero"`
 	ClusterID string `json:"clusterId"`
 
 	// FeeRecipient Of the pool.
@@ -1968,6 +1995,9 @@ type Allocation struct {
 
 	// Pool Absent for the pool `default`.
 	Pool string `json:"pool,omitempty,omitzero"`
+
+	// PostQuantumKeys Only in the answer to a request with `postQuantum`.
+	PostQuantumKeys []PodPQKey `json:"postQuantumKeys,omitempty,omitzero"`
 
 	// Proof Proof of termination: evidence that the pod can no longer sign.
 	Proof Proof `json:"proof,omitempty,omitzero"`
@@ -2008,6 +2038,9 @@ type Allocation struct {
 
 // AllocationRequest Only a pod can omit its name and UID.
 type AllocationRequest struct {
+	// Clock The caller's time. With `postQuantum`, it or a beacon node must agree with the leader's clock within a slot.
+	Clock time.Time `json:"clock,omitempty,omitzero"`
+
 	// Keys Total number of keys for the pod.
 	Keys int64 `json:"keys"`
 
@@ -2022,6 +2055,11 @@ type AllocationRequest struct {
 
 	// Pool `default` if absent. All keys of a pod are of one pool.
 	Pool string `json:"pool,omitempty,omitzero"`
+
+	// PostQuantum The answer also has the validators' post-quantum keys. It needs `recipient`,
+	// `slashingProtection` and `clock`. The caller deletes every post-quantum keystore
+	// of the pod that the answer lacks, and signs only at leaves above each history.
+	PostQuantum bool `json:"postQuantum,omitempty,omitzero"`
 
 	// Recipient HPKE public key (RFC 9180) for which secrets are encrypted.
 	Recipient Recipient `json:"recipient,omitempty,omitzero"`
@@ -3472,6 +3510,9 @@ type Key struct {
 	// once there is a validator.
 	Adopted Stake `json:"adopted,omitempty,omitzero"`
 
+	// AfterIzar Only for a key in quarantine without a pod: the chain can no longer show that its validator has stopped.
+	AfterIzar bool `json:"afterIzar,omitempty,omitzero"`
+
 	// AssumedSource A former signer may have voted with this source epoch, so the remote signer refuses lower
 	// ones. Only the answer for a single key has it.
 	AssumedSource AssumedSource `json:"assumedSource,omitempty,omitzero"`
@@ -3543,7 +3584,7 @@ type Key struct {
 	// RetiredDetail Details of the reason.
 	RetiredDetail string `json:"retiredDetail,omitempty,omitzero"`
 
-	// RetiredReason exited, slashed, withdrawn, foreign (third-party deposit), operator, exported, canceled (its deposit was lost, and its terms have changed), or restored (its deposit was lost after a restore).
+	// RetiredReason exited, slashed, withdrawn, consolidated or unregistered (ended by the Izar fork), foreign (third-party deposit), operator, exported, canceled (its deposit was lost, and its terms have changed), or restored (its deposit was lost after a restore).
 	RetiredReason string `json:"retiredReason,omitempty,omitzero"`
 
 	// Returned The key was retired, and has returned.
@@ -3627,6 +3668,9 @@ type KeyExit struct {
 type KeyExport struct {
 	// Again Confirms that the copy of an earlier export is destroyed. If it still signs, the key is slashed.
 	Again bool `json:"again,omitempty,omitzero"`
+
+	// Clock The caller's time. With `postQuantumKeys`, it or a beacon node must agree with the leader's clock within a slot.
+	Clock time.Time `json:"clock,omitempty,omitzero"`
 
 	// ExportID A new UUID. Store it before the request, so that you can repeat it.
 	ExportID string `json:"exportId"`
@@ -4416,10 +4460,12 @@ type PQImportResults struct {
 
 // PQKeyChoice The post-quantum key that a validator has or gets, or the obstacle.
 type PQKeyChoice struct {
-	Generation int64 `json:"generation,omitempty,omitzero"`
-	Imported   bool  `json:"imported,omitempty,omitzero"`
-	LogLeaves  int   `json:"logLeaves,omitempty,omitzero"`
-	LogSlots   int   `json:"logSlots,omitempty,omitzero"`
+	// EndsAt For a pruned key: from then on, no pod can get it.
+	EndsAt     time.Time `json:"endsAt,omitempty,omitzero"`
+	Generation int64     `json:"generation,omitempty,omitzero"`
+	Imported   bool      `json:"imported,omitempty,omitzero"`
+	LogLeaves  int       `json:"logLeaves,omitempty,omitzero"`
+	LogSlots   int       `json:"logSlots,omitempty,omitzero"`
 
 	// Obstacle Why no key can be built, and what to do.
 	Obstacle string `json:"obstacle,omitempty,omitzero"`
@@ -4876,6 +4922,20 @@ type Pod struct {
 	PodUID    string `json:"podUid"`
 }
 
+// PodPQKey A post-quantum key of a pod's validator. `accountSeeds` has 32 bytes for each one without an obstacle, in order.
+type PodPQKey struct {
+	// Files The public content of a post-quantum key's files, without its caches.
+	Files PQKeyFiles `json:"files"`
+
+	// Obstacle Why the pod does not get this key, and what to do.
+	Obstacle string `json:"obstacle,omitempty,omitzero"`
+
+	// Pubkey The BLS public key of the validator.
+	Pubkey          string `json:"pubkey"`
+	VrfCacheSha256  string `json:"vrfCacheSha256,omitempty,omitzero"`
+	XmssCacheSha256 string `json:"xmssCacheSha256,omitempty,omitzero"`
+}
+
 // PodResults What a pod has asked for, and what reached the chain. Blocks, sync duties and votes need a beacon node, and are counted up to two epochs later.
 type PodResults struct {
 	// BlocksAsked Blocks for which the pod's request was signed or lost the race.
@@ -5246,6 +5306,7 @@ type Reason struct {
 	// keys in this epoch or the one before; no wait with `slashingProtection`),
 	// `paused` (a pause withholds the keystores, or covers the only free keys),
 	// `quarantine` (keys will be free by time alone, are kept for a pod that may return, or await `confirm-stopped`, so none are paid for),
+	// `next-slot` (post-quantum keys are disclosed once in a slot), `clocks-differ`,
 	// `seed-missing`, `sealed`, or a code of `GET /v1/deposits`.
 	Code   string    `json:"code"`
 	Detail string    `json:"detail"`
@@ -5299,8 +5360,11 @@ type Rest struct {
 // Restore defines model for Restore.
 type Restore struct {
 	// AdoptedKeys Adopted keys that are quarantined until `keys confirm-stopped`.
-	AdoptedKeys int       `json:"adoptedKeys"`
-	At          time.Time `json:"at,omitempty,omitzero"`
+	AdoptedKeys int `json:"adoptedKeys"`
+
+	// AfterIzar The Izar fork has begun, so the chain can no longer show that validators have stopped.
+	AfterIzar bool      `json:"afterIzar,omitempty,omitzero"`
+	At        time.Time `json:"at,omitempty,omitzero"`
 
 	// BackupIndex Raft index of the backup.
 	BackupIndex int64     `json:"backupIndex,omitempty,omitzero"`
@@ -6436,6 +6500,14 @@ type GetAllocationParams struct {
 
 // GetAllocationParamsConsistency defines parameters for GetAllocation.
 type GetAllocationParamsConsistency string
+
+// GetPodPQCacheParams defines parameters for GetPodPQCache.
+type GetPodPQCacheParams struct {
+	Consistency GetPodPQCacheParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+}
+
+// GetPodPQCacheParamsConsistency defines parameters for GetPodPQCache.
+type GetPodPQCacheParamsConsistency string
 
 // RenewLeaseParams defines parameters for RenewLease.
 type RenewLeaseParams struct {

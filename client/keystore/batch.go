@@ -47,6 +47,8 @@ type Options struct {
 	Ended []validator.PublicKey
 	// Revoked are keys that must not sign. They are removed from the folder.
 	Revoked []validator.PublicKey
+	// AllowsNoKeys lets [Write] set up a folder for a pod that has no validator left.
+	AllowsNoKeys bool
 	// Rand defaults to crypto/rand.Reader.
 	Rand io.Reader
 

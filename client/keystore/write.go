@@ -35,6 +35,9 @@ func Write(ctx context.Context, dir string, layout Layout, keys []Key, options O
 	if _, err := ParseLayout(string(layout)); err != nil {
 		return Result{}, err
 	}
+	if len(keys) == 0 && !options.AllowsNoKeys {
+		return Result{}, errors.New("no keys to write")
+	}
 	keys, err := sortedByPublicKey(keys)
 	if err != nil {
 		return Result{}, err
@@ -76,12 +79,9 @@ func Check(dir string, layout Layout) ([]validator.PublicKey, error) {
 	return found.manifest.PublicKeys, nil
 }
 
-// sortedByPublicKey returns a copy of keys that is sorted by public key. An empty list and
-// duplicate keys are errors.
+// sortedByPublicKey returns a copy of keys that is sorted by public key. Duplicate keys are
+// an error.
 func sortedByPublicKey(keys []Key) ([]Key, error) {
-	if len(keys) == 0 {
-		return nil, errors.New("no keys to write")
-	}
 	keys = slices.Clone(keys)
 	for i := range keys {
 		keys[i].public = keys[i].Secret.PublicKey()
@@ -120,7 +120,9 @@ func (f *folder) fill(ctx context.Context, layout Layout, keys []Key, options Op
 			return Result{}, err
 		}
 	}
-	if len(need) > 0 {
+	// Even without keys, a validator client needs its wallet to start.
+	isWritten := len(need) > 0 || found.manifest == nil || (layout == Prysm && len(revoked)+len(found.damaged) > 0)
+	if isWritten {
 		if err := f.add(ctx, layout, keys, need, found, options); err != nil {
 			return Result{}, err
 		}
@@ -137,7 +139,7 @@ func (f *folder) fill(ctx context.Context, layout Layout, keys []Key, options Op
 			return Result{}, fmt.Errorf("correct the mode of %s: %w", f.pathOf(name), err)
 		}
 	}
-	ended := found.exitedKeysToKeep(layout, options.Ended, len(need) > 0)
+	ended := found.exitedKeysToKeep(layout, options.Ended, isWritten)
 	repaired := pruned || len(found.modes) > 0
 	return Result{
 		Written:  len(need),

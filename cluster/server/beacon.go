@@ -11,6 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/validators"
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
@@ -123,7 +124,7 @@ func (c *components) reportBeacon(r *facts.Report) {
 const submitTimeout = 10 * time.Second
 
 // beaconExits returns the client that checks and submits exits, or nil without a beacon node.
-func (o *options) beaconExits() (*beacon.Exits, error) {
+func (o *options) beaconExits(view func() *fsm.View) (*beacon.Exits, error) {
 	if o.beaconAPI == "" {
 		return nil, nil
 	}
@@ -131,7 +132,7 @@ func (o *options) beaconExits() (*beacon.Exits, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.Timeout = submitTimeout
+	cfg.Timeout, cfg.View = submitTimeout, view
 	e, err := beacon.NewExits(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("--beacon-api: %w", err)
@@ -140,8 +141,8 @@ func (o *options) beaconExits() (*beacon.Exits, error) {
 }
 
 // addBeacon gives the API its beacon node, if there is one.
-func (o *options) addBeacon(api *validators.Config) error {
-	e, err := o.beaconExits()
+func (o *options) addBeacon(api *validators.Config, view func() *fsm.View) error {
+	e, err := o.beaconExits(view)
 	api.GenesisUnseen = e == nil && o.deposits.mayLackDepositEvents()
 	api.DepositsUnseen = len(o.deposits.rpc) == 0
 	if e != nil {
@@ -152,13 +153,14 @@ func (o *options) addBeacon(api *validators.Config) error {
 		api.QueueObstacle = e.QueueObstacle
 		api.IncomingOf = e.IncomingOf
 		api.Lookup = e.Lookup
+		api.HeadSlot = e.HeadSlot
 	}
 	return err
 }
 
 // addBeaconToDeposits gives the deposit controller its beacon node, if there is one.
-func (o *options) addBeaconToDeposits(d *deposits.Config) error {
-	e, err := o.beaconExits()
+func (o *options) addBeaconToDeposits(d *deposits.Config, view func() *fsm.View) error {
+	e, err := o.beaconExits(view)
 	if e == nil {
 		return err
 	}
@@ -168,6 +170,7 @@ func (o *options) addBeaconToDeposits(d *deposits.Config) error {
 	if err != nil {
 		return err
 	}
+	cfg.View = view
 	if !o.deposits.indexAll {
 		d.Beacon, err = beacon.NewDeposits(cfg)
 	}

@@ -218,7 +218,7 @@ func (o *options) addServices(
 	depositConfig.Tracer = c.tracing.Tracer()
 	depositConfig.Origins = c.origins
 	depositConfig.IndexFile = filepath.Join(o.node.dataDir, "deposit-events.db")
-	if err := o.addBeaconToDeposits(&depositConfig); err != nil {
+	if err := o.addBeaconToDeposits(&depositConfig, c.node.View); err != nil {
 		return err
 	}
 	chain, err := o.deposits.beaconChain()
@@ -227,7 +227,7 @@ func (o *options) addServices(
 	}
 	depositConfig.PQPhase = func() pq.Phase { return c.pqPhase(chain) }
 	depositConfig.CheckForks = c.checkForks
-	depositConfig.Izar = o.deposits.izarHold(depositConfig, c.schedulesIzar)
+	depositConfig.Izar = o.deposits.izarHold(depositConfig, c.schedulesIzar, c.isAfterIzar)
 	depositConfig.ReadPQLogs = c.readPQLogs
 	c.depositSettings = depositConfig.DepositSettings()
 	c.deposits, err = deposits.New(depositConfig, seeds)
@@ -294,7 +294,7 @@ func (o *options) addAPI(
 	callers.PodRefused = c.postRefusalEvent
 	callers.SessionKey = func() ([]byte, error) { return c.sealer.SessionKey(c.node.View()) }
 	cfg := o.apiConfig(c, callers)
-	if err := o.addBeacon(&cfg.Validators); err != nil {
+	if err := o.addBeacon(&cfg.Validators, c.node.View); err != nil {
 		return err
 	}
 	cfg.Validators.Sealer = seeds

@@ -1,11 +1,9 @@
 package server
 
 import (
-	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/api/validators"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
 	"github.com/keysteward/keysteward/node/ethereum/pq"
 )
@@ -25,7 +23,7 @@ func (c *components) pqPhase(chain *validators.Chain) pq.Phase {
 // pqPhaseAt takes the earliest date of Izar if the beacon nodes disagree.
 func pqPhaseAt(now time.Time, forks []watcher.Fork, epoch time.Duration) (phase pq.Phase) {
 	for _, f := range forks {
-		if strings.EqualFold(f.Name, beaconapi.Izar) {
+		if f.IsIzar() {
 			phase = max(phase, pq.PhaseBefore(int64(f.At.Sub(now)/epoch)))
 		}
 	}

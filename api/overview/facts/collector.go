@@ -132,6 +132,7 @@ func (c *Collector) Collect(now time.Time, hints Hints) *Facts {
 func (c *Collector) addHistory(f *Facts) {
 	c.history.read(f.View, f.At)
 	f.Retirements = slices.Clone(c.history.retirements)
+	f.Endings = c.history.endings.count(f.View, f.At)
 	f.IgnoredStakeChanges = slices.Clone(c.history.ignored)
 	f.past.Follow(f.View, f.At, f.Epoch)
 	f.RecipientChanged = f.past.RecipientChanges()

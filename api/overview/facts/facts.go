@@ -80,6 +80,7 @@ type Facts struct {
 	// Retirements and IgnoredStakeChanges are from the audit records of the last day.
 	Retirements         []Retirement
 	IgnoredStakeChanges []*fsmpb.Audit
+	Endings             Endings
 
 	ExpiringTokens       []access.ExpiringToken
 	ExpiringCertificates []access.CallerCertificate

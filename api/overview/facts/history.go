@@ -1,7 +1,6 @@
 package facts
 
 import (
-	"encoding/hex"
 	"slices"
 	"strings"
 	"time"
@@ -32,6 +31,7 @@ type auditHistory struct {
 	retirements []Retirement
 	// ignored has the records of stake changes that the beacon chain ignored.
 	ignored []*fsmpb.Audit
+	endings endingHistory
 }
 
 func (h *auditHistory) read(view *fsm.View, now time.Time) {
@@ -55,6 +55,14 @@ func (h *auditHistory) read(view *fsm.View, now time.Time) {
 			for one := range view.Unfold(a) {
 				h.readRetirement(view, one)
 			}
+		case auditaction.KeyUnorderedExit:
+			for one := range view.Unfold(a) {
+				h.endings.addLoss(one, false)
+			}
+		case auditaction.KeyExit:
+			for one := range view.Unfold(a) {
+				h.endings.addSignedExit(one)
+			}
 		case auditaction.StakeIgnored:
 			h.ignored = append(h.ignored, a)
 		}
@@ -76,11 +84,13 @@ type Retirement struct {
 
 func (h *auditHistory) readRetirement(view *fsm.View, a *fsmpb.Audit) {
 	r, _ := audit.ParseRetirement(a.GetDetail())
+	if r.Reason == fsm.RetiredUnregistered {
+		h.endings.addLoss(a, true)
+	}
 	if r.Reason != fsm.RetiredSlashed && !strings.HasPrefix(r.Text, fsm.FrontRun) {
 		return
 	}
-	pubkey, _ := hex.DecodeString(strings.TrimPrefix(a.GetObject(), "0x"))
-	k := view.Key(pubkey)
+	k := view.Key(pubkeyOf(a))
 	h.retirements = append(h.retirements, Retirement{Retirement: r, Record: a, Key: k, Pool: view.PoolOf(k)})
 }
 

@@ -78,13 +78,14 @@ func (f *File) Encode() ([]byte, error) {
 
 // Definition is an entry of DefinitionsFile.
 type Definition struct {
-	Node      *yaml.Node
+	Node *yaml.Node
+	// PublicKey is padded if it is a post-quantum key.
 	PublicKey validator.PublicKey
 	Type      string
 }
 
 // NewDefinition returns an enabled entry for DefinitionsFile, with kind as its "type" field.
-func NewDefinition(key validator.PublicKey, kind string) *yaml.Node {
+func NewDefinition(key fmt.Stringer, kind string) *yaml.Node {
 	entry := &yaml.Node{Kind: yaml.MappingNode}
 	Set(entry, "enabled", &yaml.Node{Kind: yaml.ScalarNode, Value: "true"})
 	Set(entry, "voting_public_key", Text(key.String()))
@@ -107,7 +108,7 @@ func ReadDefinitions(dir string) (*File, []Definition, error) {
 		if err := node.Decode(&fields); err != nil {
 			return nil, nil, f.invalid(textfile.YAMLError(err))
 		}
-		key, err := validator.ParsePublicKey(fields.PublicKey)
+		key, err := validator.ParseAnyKey(fields.PublicKey)
 		if err != nil {
 			return nil, nil, f.invalid(fmt.Errorf("line %d: voting_public_key: %w", node.Line, err))
 		}

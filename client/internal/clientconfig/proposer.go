@@ -107,7 +107,7 @@ func (p Proposer) options(path, layout string) (changed bool, err error) {
 		}
 	}
 	p.set(file.Root, proposerOptions[layout])
-	return file.write()
+	return file.Write()
 }
 
 // lighthouse writes the fee recipient and gas limit into Lighthouse's validator_definitions.yml. If
@@ -136,10 +136,10 @@ func (p Proposer) lighthouse(dir string, keys []validator.PublicKey) (changed bo
 			entries[key] = []*yaml.Node{entry}
 		}
 		for _, entry := range entries[key] {
-			p.set(entry, lighthouseNames)
+			p.SetIn(entry)
 		}
 	}
-	return file.write()
+	return file.Write()
 }
 
 func (p Proposer) nimbus(dir string, keys []validator.PublicKey) (changed bool, err error) {
@@ -166,7 +166,11 @@ func (p Proposer) nimbus(dir string, keys []validator.PublicKey) (changed bool, 
 	return wroteAny.Load(), err
 }
 
-func (f *File) write() (changed bool, err error) {
+// SetIn adds the settings to an entry of [DefinitionsFile].
+func (p Proposer) SetIn(definition *yaml.Node) { p.set(definition, lighthouseNames) }
+
+// Write replaces the file if it has changed.
+func (f *File) Write() (changed bool, err error) {
 	data, err := f.Encode()
 	if err != nil {
 		return false, err

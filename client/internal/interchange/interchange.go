@@ -50,7 +50,12 @@ type attestation struct {
 	Target string `json:"target_epoch"`
 }
 
-// Encode returns the slashing protection file for the given public keys ("0x…").
+// Watermarks cover everything that a pod's keys may have signed.
+type Watermarks struct {
+	Slot, Source, Target uint64
+}
+
+// WatermarksOf returns nil if nothing can have been signed.
 //
 // The low watermark is the later of chain.Slot and the current slot. The former covers what earlier
 // holders of the keys signed. The latter covers what this pod signed before it lost its database.
@@ -60,7 +65,7 @@ type attestation struct {
 // The source epoch in the file is the epoch before the watermark. That covers all earlier
 // attestations, because an attestation's source is below its target. If the cluster supplies a
 // lower source epoch that is also safe, Encode uses that epoch instead.
-func Encode(chain wire.SlashingProtection, keys []string, now time.Time) ([]byte, error) {
+func WatermarksOf(chain wire.SlashingProtection, now time.Time) (*Watermarks, error) {
 	if chain.SecondsPerSlot < 1 || chain.SlotsPerEpoch < 1 || len(chain.GenesisValidatorsRoot) != 2+64 {
 		return nil, errors.New("the cluster's answer has no chain parameters")
 	}
@@ -69,19 +74,31 @@ func Encode(chain wire.SlashingProtection, keys []string, now time.Time) ([]byte
 		return nil, fmt.Errorf("%w: the keys were in use until slot %d by the leader's clock, "+
 			"but it is slot %d by this machine's clock: correct the clocks", ErrClock, chain.Slot, localSlot)
 	}
+	if chain.BeforeGenesis && now.Unix() < chain.GenesisTime {
+		return nil, nil
+	}
 	slot := max(localSlot, chain.Slot)
 	epoch := slot / chain.SlotsPerEpoch
 	source := epoch - 1
 	if chain.SourceEpoch != nil {
 		source = min(source, *chain.SourceEpoch)
 	}
+	//nolint:gosec // none is negative
+	return &Watermarks{Slot: uint64(slot), Source: uint64(max(0, source)), Target: uint64(epoch)}, nil
+}
+
+// Encode returns the slashing protection file for the given public keys ("0x…").
+func Encode(chain wire.SlashingProtection, keys []string, now time.Time) ([]byte, error) {
+	w, err := WatermarksOf(chain, now)
+	if err != nil {
+		return nil, err
+	}
 	f := file{Metadata: metadata{Version: "5", Root: chain.GenesisValidatorsRoot}, Data: make([]record, len(keys))}
-	decimal := func(n int64) string { return strconv.FormatInt(n, 10) }
-	blocks := []block{{decimal(slot)}}
-	attestations := []attestation{{Source: decimal(max(0, source)), Target: decimal(epoch)}}
-	if chain.BeforeGenesis && now.Unix() < chain.GenesisTime {
-		blocks = []block{}
-		attestations = []attestation{}
+	decimal := func(n uint64) string { return strconv.FormatUint(n, 10) }
+	blocks, attestations := []block{}, []attestation{}
+	if w != nil {
+		blocks = []block{{decimal(w.Slot)}}
+		attestations = []attestation{{Source: decimal(w.Source), Target: decimal(w.Target)}}
 	}
 	for i, key := range keys {
 		f.Data[i] = record{Pubkey: key, Blocks: blocks, Attestations: attestations}

@@ -155,28 +155,33 @@ func withMissing(it Item, m *duty.Missing, missing int, othersWork bool) Item {
 }
 
 func withMissingOf(it Item, g duty.Group) Item {
-	return withMissing(it, g.Missing, int(g.Failing), g.Attested > 0)
+	return withMissing(it, g.Missing, int(g.Failing), g.HasWorkingKeys())
 }
 
 func missedText(f *facts.Facts, g duty.Group, why wire.MissReason) string {
+	if g.Failing > g.MissedAttestations { // Some were outside this epoch's attesting set.
+		return fmt.Sprintf("%s missed the last attestation that the chain asked for, up to epoch %d.%s",
+			format.Plural(int(g.Failing), "validator"), f.Chain.Epoch, missTexts[why])
+	}
 	return fmt.Sprintf("%d of its %s for epoch %d did not reach the chain.%s",
 		g.MissedAttestations, format.Plural(int(g.Attested+g.MissedAttestations), "attestation"),
 		f.Chain.Epoch, missTexts[why])
 }
 
 func stoppedItem(f *facts.Facts, pool duty.Group) Item {
+	missing := fmt.Sprintf("All %d of its attestations for epoch %d are", pool.MissedAttestations, f.Chain.Epoch)
+	if pool.MissedAttestations == 0 { // None of its keys was in this epoch's attesting set.
+		missing = fmt.Sprintf("All of its latest attestations up to epoch %d are", f.Chain.Epoch)
+	}
 	return Item{
 		Kind:           PoolStopped,
 		Began:          stoppedSince(f, pool.Pool),
 		IsStartUnknown: true,
 		Scope:          scope.Pool(pool.Pool),
 		Title:          "Pool " + pool.Pool + " has stopped attesting",
-		Text: fmt.Sprintf(
-			"All %d of its attestations for epoch %d are missing from the chain. Its validators are losing stake "+
-				"and will miss their block proposals.",
-			pool.MissedAttestations, f.Chain.Epoch),
-		Action:  "Check that its pods run, and that their validator clients reach the signer and a synced beacon node.",
-		Command: "keysteward assignments",
+		Text:           missing + " missing from the chain. Its validators are losing stake and will miss their block proposals.",
+		Action:         "Check that its pods run, and that their validator clients reach the signer and a synced beacon node.",
+		Command:        "keysteward assignments",
 	}
 }
 

@@ -72,7 +72,7 @@ func overdueExitItems(f *facts.Facts) (items []Item) {
 	}
 	for pool, overdue := range byPool {
 		key := httpserver.Hex(overdue.key)
-		items = append(items, Item{
+		it := Item{
 			Kind:  ExitOverdue,
 			Scope: scope.Pool(pool),
 			Since: overdue.submitted.Add(overdueAfter),
@@ -83,7 +83,11 @@ func overdueExitItems(f *facts.Facts) (items []Item) {
 				"another beacon node. The leader keeps sending the exits, but Lighthouse does not broadcast a " +
 				"repeated exit. Also check that the beacon nodes have peers, and read the leader's log.",
 			Command: "keysteward keys show " + key,
-		})
+		}
+		if f.View.IsAfterIzar() {
+			it.Action = "Izar has ended signed exits. Exit each validator with keysteward deposits withdraw --exit."
+		}
+		items = append(items, it)
 	}
 	return items
 }

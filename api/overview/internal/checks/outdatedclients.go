@@ -25,6 +25,9 @@ var outdatedClients = Check{Kinds: []*Kind{ClientOutdated}, Find: outdatedItems}
 // outdatedItems names the pods that ask with a superseded fork version, and those that attest but
 // ask for none of the fork's new messages. Each pod gets one item.
 func outdatedItems(f *facts.Facts) (items []Item) {
+	if f.View.IsAfterIzar() { // No update helps, and pq-pods-deadline says what does.
+		return nil
+	}
 	named := make(map[string]bool)
 	add := func(p *fsmpb.Pod, since time.Time, predicate, text string) {
 		it := podItem(ClientOutdated, p, since)

@@ -44,16 +44,22 @@ var chainOutlook = Check{Kinds: []*Kind{ForkUnknown, SlotLength, ChainNotFinaliz
 func outlookItems(f *facts.Facts) (items []Item) {
 	o := f.Outlook
 	for _, fork := range o.UnknownForks(f.At.Add(watcher.ForkNotice)) {
-		items = append(items, Item{
+		it := Item{
 			Kind:   ForkUnknown,
 			Object: fork.Name,
 			Scope:  scope.Everyone(), IsPublic: true,
-			Title: "This version does not know the fork " + fork.Name,
-			Text: fmt.Sprintf("It applies from epoch %d, on %s. "+
-				"From then on, deposits stop, and the signer refuses messages that it cannot hash.",
-				fork.Epoch, fork.At.Format(ForkTimeLayout)),
+			Title:  "This version does not know the fork " + fork.Name,
+			Text:   fmt.Sprintf("It applies from epoch %d, on %s. ", fork.Epoch, fork.At.Format(ForkTimeLayout)),
 			Action: "Upgrade Keysteward and the validator clients to versions that support the fork.",
-		})
+		}
+		if fork.IsIzar() {
+			it.Title = "This version follows a draft of the fork Izar"
+			it.Text += "The draft is from 31 December 2026, and no real validator client has run with it. " +
+				"From the fork on, deposits, signed exits and the remote signer end."
+		} else {
+			it.Text += "From then on, deposits stop, and the signer refuses messages that it cannot hash."
+		}
+		items = append(items, it)
 	}
 	if change := o.OtherSlots; change.ToMs != 0 {
 		when := "Now"

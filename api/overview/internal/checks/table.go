@@ -34,6 +34,7 @@ var table = []*Check{
 	&lateExits,
 	&exitLimits,
 	&refusedExits,
+	&massExits,
 
 	// Keys and their holders.
 	&unconfirmedKeys,
@@ -69,6 +70,7 @@ var table = []*Check{
 	&pqDeadline,
 	&pqProblems,
 	&pqChainReading,
+	&pqPods,
 	&chainStandstill,
 	&otherGenesis,
 	&waitingSources,

@@ -24,6 +24,7 @@ func Notes(f *facts.Facts, items *checks.List, c *access.Caller, keys *wire.KeyF
 			"has said when. Give the servers --beacon-api, and run keysteward pq list.")
 	}
 	notes = append(notes, checks.PQNotes(f, c)...)
+	notes = append(notes, checks.IzarNotes(f, c)...)
 	if !c.Limited() {
 		notes = append(notes, auditNotes(f)...)
 	}

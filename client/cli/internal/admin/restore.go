@@ -114,6 +114,9 @@ func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 		result = fmt.Sprintf("restore %d confirmed, and payments are held; next: keysteward restore status",
 			before.Number)
 	}
+	if before.Open && before.AfterIzar {
+		kit.Warn(cmd, kit.SilenceProvesNothing)
+	}
 	namesAnother := f.number != 0 && f.number != before.Number
 	switch {
 	case before.Number == 0:

@@ -49,6 +49,9 @@ func restoreNotes(g *kit.Grid, r wire.Restore) {
 		if effects := effectsOfRestore(r.Unused); effects != "" {
 			g.Note("until it is confirmed, %s", effects)
 		}
+		if r.AfterIzar {
+			g.Note("%s", kit.SilenceProvesNothing)
+		}
 		for _, m := range r.Missing {
 			g.Note("missing: %s", m.Detail)
 		}

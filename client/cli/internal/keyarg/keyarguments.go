@@ -14,6 +14,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/ethereum/leanxmss"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -181,6 +182,12 @@ func (l *keyLookup) resolveOne(name keyName) (string, error) {
 	if name.kind == seedName {
 		return l.resolveSeedIndex(name.text)
 	}
+	if postQuantumKey.MatchString(name.text) {
+		key, err := l.resolvePQKey(name.text)
+		if !client.IsType(err, client.TypeNotFound) || len(l.beginningWith(strings.TrimPrefix(name.text, "0x"))) == 0 {
+			return key, err
+		}
+	}
 	if name.isIndex() {
 		key, err := l.resolveValidatorIndex(name.text)
 		mayBeAbbreviation := l.use == Shown && shortKey.MatchString(name.text)
@@ -189,6 +196,18 @@ func (l *keyLookup) resolveOne(name keyName) (string, error) {
 		}
 	}
 	return l.resolveAbbreviation(name.text)
+}
+
+// postQuantumKey matches the key that a validator has from the Izar fork on.
+var postQuantumKey = regexp.MustCompile(`^0x[0-9a-f]{80}$`)
+
+func (l *keyLookup) resolvePQKey(text string) (string, error) {
+	var publicKey leanxmss.PublicKey
+	if err := errors.Join(publicKey.UnmarshalText([]byte(text)), l.connect()); err != nil {
+		return "", err
+	}
+	key, err := l.client.KeyOfPQKey(l.cmd.Context(), publicKey)
+	return key.Pubkey, err
 }
 
 func (l *keyLookup) connect() (err error) {
@@ -318,7 +337,7 @@ func (u Use) allowsAbbreviation(word string) bool {
 	if u == Shown {
 		return shortKey.MatchString(word)
 	}
-	return printedKey.MatchString(word)
+	return printedKey.MatchString(word) || postQuantumKey.MatchString(word)
 }
 
 // keysWithPrefix returns up to a page of the keys that begin with these hex digits.

@@ -51,6 +51,7 @@ func (s Settings) Write(
 	}
 	return keystore.Write(ctx, dir, s.Layout, keys, keystore.Options{
 		KDF: s.KDF, Password: s.Password, Rand: a.Random, Ended: set.Retired.Ended, Revoked: set.Retired.Revoked,
-		Progress: func(done int) { m.Show("keystores encrypted", done, len(keys)) },
+		AllowsNoKeys: set.Allocation.AfterIzar,
+		Progress:     func(done int) { m.Show("keystores encrypted", done, len(keys)) },
 	})
 }

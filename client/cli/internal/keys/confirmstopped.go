@@ -48,7 +48,7 @@ Steps:
     quarantine at that moment. The confirmation is recorded.
  3. Wait for the end of the quarantine; the command prints the time. It lasts for the
     servers' --rest-after-proof. With a beacon node, the chain must also show no activity of
-    the keys for two whole epochs.
+    the keys for two whole epochs. From Izar on, that no longer shows that they have stopped.
  4. If keysteward status reports that a key still signs, stop its validator and repeat this
     command.
 
@@ -99,6 +99,9 @@ func (f *confirmStoppedFlags) run(
 	}
 	outlook := describeQuarantine(ctx, c, keys, a.Now(), result)
 	f.Done(cmd, result, "%s confirmed; %s", format.Plural(len(keys), "key"), outlook)
+	if slices.ContainsFunc(keys, func(k wire.Key) bool { return k.AfterIzar }) {
+		kit.Warn(cmd, kit.SilenceProvesNothing)
+	}
 	lacksOwnPause := func(k wire.Key) bool { return k.Pause.Scope != "key" }
 	if paused := slices.DeleteFunc(slices.Clone(keys), lacksOwnPause); len(paused) > 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(),

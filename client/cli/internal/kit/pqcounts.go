@@ -35,3 +35,7 @@ func SumOfPQCounts(pools []wire.PQPoolCounts) wire.PQPoolCounts {
 func ReadyText(c wire.PQPoolCounts) string {
 	return fmt.Sprintf("%d of %s ready", c.Ready, format.Plural(c.Ready+c.Missing, "validator"))
 }
+
+// SilenceProvesNothing is for a command that relied on two silent epochs before the Izar fork.
+const SilenceProvesNothing = "from Izar on, the chain cannot show that a validator has stopped, because most " +
+	"attest about once a day: your confirmation decides alone, and a key that still runs elsewhere is slashed or broken"

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -119,7 +120,19 @@ func (r *buildRun) divide(choices []wire.PQKeyChoice) (err error) {
 		}
 	}
 	r.warnOfOtherSizes()
+	r.warnOfEnd(choices)
 	return nil
+}
+
+// warnOfEnd says when the first pruned key ends.
+func (r *buildRun) warnOfEnd(choices []wire.PQKeyChoice) {
+	pruned := slices.DeleteFunc(slices.Clone(choices), func(k wire.PQKeyChoice) bool { return k.EndsAt.IsZero() })
+	if len(pruned) == 0 {
+		return
+	}
+	first := slices.MinFunc(pruned, func(a, b wire.PQKeyChoice) int { return a.EndsAt.Compare(b.EndsAt) })
+	kit.Warn(r.cmd, fmt.Sprintf("pruned keys end at %s: no pod gets them from then on, because a key needs "+
+		"32,768 leaves and 16 for each slot since genesis", first.EndsAt.Format(time.RFC3339)))
 }
 
 func (r *buildRun) warnOfOtherSizes() {

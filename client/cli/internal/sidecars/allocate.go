@@ -32,6 +32,7 @@ type allocateFlags struct {
 	slashingProtection     string
 	pool                   string
 	remoteSigner, shrink   bool
+	postQuantum            bool
 	signerURL              string
 	// missingKeys is the number of keys that were not free when the cluster began to pay for the
 	// request.
@@ -63,6 +64,11 @@ this pod held under an earlier UID are available as soon as there is proof that
 the earlier pod can no longer sign. Without the flag, the keys first stay in
 quarantine for the servers' --rest-after-proof, two epochs by default.
 
+--post-quantum also writes the validators' post-quantum keys, with which they sign from the
+Izar fork on. Each run gives them leaves that no other pod has had, and sets the client's
+counter. A run without the flag deletes these keys. It needs --slashing-protection, 13 MiB
+for each key, and a Lighthouse or Prysm that supports Izar: an older Lighthouse stops.
+
 With --kdf fast a validator client loads the keystores at once, instead of stretching the
 password for each file. The keystores are just as safe, because the command generates a
 password of 256 random bits.
@@ -76,7 +82,8 @@ as the same pod. A pod that already holds more than --keys gets all of its keys,
 unless it uses the remote signer and --shrink. A request replaces the pod's pending one.
 
 Where the cluster pays, keys that the pod has lost by an exit, slashing, export, move or
-retirement are not replaced: the pod gets that many fewer, and is refused if none remain.
+retirement are not replaced: the pod gets that many fewer, and is refused if none remain,
+except from Izar on.
 To order new ones, raise --keys, or run keysteward keys clear-lost.
 
 The keys come from --pool. The pool's fee recipient and gas limit are written into the
@@ -112,6 +119,8 @@ func (f *allocateFlags) addOwnFlags(cmd *cobra.Command) {
 	flags.StringVar(&f.passwordFile, "password-file", "", "file with the keystore password (default: random)")
 	flags.StringVar(&f.slashingProtection, "slashing-protection", "",
 		"slashing protection file to write (EIP-3076); import it before the validator starts")
+	flags.BoolVar(&f.postQuantum, "post-quantum", false,
+		"also write the post-quantum keystores, caches and counters for Izar (lighthouse and prysm only)")
 	flags.BoolVar(&f.remoteSigner, "remote-signer", false,
 		"keep the keys in the cluster, and write the client's configuration for the remote signer instead of keystores")
 	flags.StringVar(&f.signerURL, "signer-url", defaultSignerURL,
@@ -129,6 +138,9 @@ func (f *allocateFlags) addOwnFlags(cmd *cobra.Command) {
 func (f *allocateFlags) keystoreSettings(cmd *cobra.Command) (keyfolder.Settings, error) {
 	var settings keyfolder.Settings
 	if err := f.checkPodAndLayout(cmd); err != nil {
+		return settings, err
+	}
+	if err := f.checkPostQuantum(); err != nil {
 		return settings, err
 	}
 	settings.Layout = keystore.Layout(f.layout)
@@ -261,6 +273,10 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 		return err
 	}
 	defer set.Zero()
+	pq, err := f.beginPostQuantum(set)
+	if err != nil {
+		return err
+	}
 	if err := f.writeSlashingProtection(a, set.Allocation); err != nil {
 		return err
 	}
@@ -270,7 +286,10 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 		return f.explainLostKeys(err)
 	}
 	if err == nil && f.importsIntoPrysm() {
-		err = preparePrysmData(f.out)
+		err = preparePrysmData(f.out, set.Allocation.AfterIzar)
+	}
+	if err == nil {
+		err = pq.write(cmd.Context(), a, c, settings, m)
 	}
 	m.Close()
 	if err != nil {
@@ -282,9 +301,13 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 		return err
 	}
 	f.reportDeposits(m)
-	reportLostKeys(cmd, set.Allocation)
-	kit.SetResult(cmd, f.result(set.Allocation, result))
+	f.reportLostKeys(cmd, set.Allocation)
+	pq.warn(cmd)
+	output := f.result(set.Allocation, result)
+	output.PostQuantumWritten = len(pq.keys)
+	kit.SetResult(cmd, output)
 	if !f.Quiet {
+		pq.report(cmd.OutOrStdout())
 		f.report(cmd.OutOrStdout(), set.Allocation, result, settingsWritten)
 	}
 	if result.Kept > 0 {
@@ -308,6 +331,7 @@ func (f *allocateFlags) requestKeys(
 	options.KEM = kem
 	options.Has = existingKeys
 	options.SlashingProtection = f.slashingProtection != ""
+	options.PostQuantum = f.postQuantum
 	set, err := c.AllocateKeys(ctx, options, f.progress(m))
 	if errors.Is(err, client.ErrRefused) {
 		folder.Undo()

@@ -27,8 +27,16 @@ const prysmDatabase = "validator-client-data"
 // its folder exists. Also, v7.1.6 writes the imported data to a subfolder with the same name, which
 // the validator client never reads. That subfolder is therefore created as a symbolic link to its
 // parent.
-func preparePrysmData(out string) error {
+//
+// From Izar on, Prysm renames this database at its start, and stops if the new name is taken. What it
+// has renamed before protects only BLS keys, so it is deleted.
+func preparePrysmData(out string, isAfterIzar bool) error {
 	dir := filepath.Join(out, keystore.PrysmData)
+	if isAfterIzar {
+		if err := os.RemoveAll(filepath.Join(dir, prysmDatabase+".pre-izar")); err != nil {
+			return fmt.Errorf("delete Prysm's database from before Izar: %w", err)
+		}
+	}
 	if _, err := os.Lstat(filepath.Join(dir, "validator.db")); err == nil {
 		return fmt.Errorf("%s contains a Prysm slashing protection database in the complete format, and importing "+
 			"into it can disable keys: stop Prysm, move that folder away, repeat the command, and run Prysm "+

@@ -68,7 +68,7 @@ func (f *allocateFlags) runRemote(cmd *cobra.Command, a *kit.App) error {
 		return err
 	}
 	f.reportDeposits(m)
-	reportLostKeys(cmd, *held)
+	f.reportLostKeys(cmd, *held)
 	kit.SetResult(cmd, f.result(*held, keystore.Result{}))
 	if !f.Quiet {
 		fmt.Fprintf(cmd.OutOrStdout(), "%s with the remote signer; %s has the configuration for %s\n",
@@ -89,7 +89,7 @@ func (f *allocateFlags) checkRemote(cmd *cobra.Command) error {
 	if err := f.checkPodAndLayout(cmd); err != nil {
 		return err
 	}
-	for _, name := range []string{"kdf", "password-file", "slashing-protection", "kem"} {
+	for _, name := range []string{"kdf", "password-file", "slashing-protection", "kem", "post-quantum"} {
 		if cmd.Flags().Changed(name) {
 			return kit.Usagef(
 				"--%s applies only to keystores, which --remote-signer does not write: omit one of the two flags",

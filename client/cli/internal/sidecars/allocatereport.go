@@ -52,7 +52,11 @@ func (f *allocateFlags) reportDeposits(m *kit.Meter) {
 	}
 }
 
-func reportLostKeys(cmd *cobra.Command, a wire.Allocation) {
+func (f *allocateFlags) reportLostKeys(cmd *cobra.Command, a wire.Allocation) {
+	if a.AfterIzar {
+		f.reportIzar(cmd, a)
+		return
+	}
 	if count := a.LostKeys - a.UnboughtKeys; count > 0 {
 		lost := wire.LostKeys{Namespace: a.Namespace, Pod: a.Pod, Pool: kit.PoolName(a.Pool), Count: count}
 		kit.Warn(cmd, pods.LostKeysText(lost))
@@ -61,6 +65,23 @@ func reportLostKeys(cmd *cobra.Command, a wire.Allocation) {
 		kit.Warn(cmd, format.Plural(a.UnboughtKeys, "key")+" subtracted from --keys, because the servers buy none "+
 			"now; restart the pod when more keys are free, or when they pay. Payments wait for adopted keys "+
 			"(see keysteward status), and before Izar for --deposits-before-izar")
+	}
+}
+
+// reportIzar replaces the advice to order new keys, which nobody can follow.
+func (f *allocateFlags) reportIzar(cmd *cobra.Command, a wire.Allocation) {
+	switch {
+	case len(a.Keys) == 0:
+		kit.Warn(cmd, "this pod has no validator left, and from Izar on none can be bought: it starts without keys, "+
+			"and can be removed")
+		return
+	case a.LostKeys > 0:
+		kit.Warn(cmd, format.Plural(a.LostKeys, "key")+" subtracted from --keys, because from Izar on no validator "+
+			"is replaced or bought")
+	}
+	if !f.postQuantum {
+		kit.Warn(cmd, "Izar has ended BLS keys, so this pod's validators cannot sign: "+
+			"give it keystores with --post-quantum")
 	}
 }
 
@@ -167,11 +188,12 @@ func (f *allocateFlags) report(w io.Writer, a wire.Allocation, result keystore.R
 // allocateOutput is the JSON output of allocate.
 type allocateOutput struct {
 	wire.Allocation
-	Out              string `json:"out"`
-	Layout           string `json:"layout"`
-	KeystoresWritten int    `json:"keystoresWritten"`
-	KeystoresKept    int    `json:"keystoresKept"`
-	KeystoresRemoved int    `json:"keystoresRemoved"`
+	Out                string `json:"out"`
+	Layout             string `json:"layout"`
+	KeystoresWritten   int    `json:"keystoresWritten"`
+	KeystoresKept      int    `json:"keystoresKept"`
+	KeystoresRemoved   int    `json:"keystoresRemoved"`
+	PostQuantumWritten int    `json:"postQuantumWritten,omitempty"`
 }
 
 func (f *allocateFlags) result(a wire.Allocation, files keystore.Result) allocateOutput {

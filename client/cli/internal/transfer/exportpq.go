@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +15,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/keyfolder"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/cli/internal/pqfolder"
 	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/node/atomicfile"
 	"github.com/keysteward/keysteward/node/ethereum/leanxmss"
@@ -25,7 +25,7 @@ import (
 
 const (
 	// PQFolder is the folder of an export that has the post-quantum keys.
-	PQFolder = "post-quantum"
+	PQFolder = pqfolder.Name
 	// downloadFolder has the caches until the keys are retired. Package keystore ignores a name
 	// with this beginning, so the export's folder still counts as empty.
 	downloadFolder = keystore.PodUIDFile + ".caches"
@@ -127,7 +127,8 @@ func (p *pqExport) writeKey(key *client.MovedPQKey) error {
 	if err := atomicfile.Write(p.name("pq_registration_data", "eip8483", key), registration); err != nil {
 		return err
 	}
-	return p.writeKeystore(name, stem+".txt", key)
+	return pqfolder.WriteKeystore(name, stem+".txt", key,
+		pqfolder.Settings{KDF: p.settings.KDF, Password: p.settings.Password, Random: p.random})
 }
 
 // writeLeafHistory keeps the leaves that a signer has added to the file of an earlier run.
@@ -146,39 +147,4 @@ func writeLeafHistory(name string, files pqfile.KeyFiles) error {
 		return err
 	}
 	return atomicfile.Write(name, text)
-}
-
-func (p *pqExport) writeKeystore(name, passwordName string, key *client.MovedPQKey) error {
-	password, err := p.password(passwordName)
-	if err != nil {
-		return err
-	}
-	defer password.Zero()
-	encrypted, err := keystore.EncryptPostQuantum(
-		key.Seed, key.Key, key.ChainID, key.Path, password, p.settings.KDF, p.random)
-	if err != nil {
-		return err
-	}
-	content, err := json.Marshal(encrypted)
-	if err != nil {
-		return err
-	}
-	text := password.Reveal()
-	defer clear(text)
-	if err := atomicfile.Write(passwordName, text); err != nil {
-		return err
-	}
-	return atomicfile.Write(name, content)
-}
-
-// password returns a copy of the chosen password, or else that of an earlier run or a random one.
-func (p *pqExport) password(name string) (keystore.Password, error) {
-	if chosen := p.settings.Password.Reveal(); chosen != nil {
-		defer clear(chosen)
-		return keystore.NewPassword(chosen)
-	}
-	if earlier, err := keystore.ReadPassword(name); err == nil {
-		return earlier, nil
-	}
-	return keystore.RandomPassword(p.random)
 }
