@@ -174,7 +174,8 @@ func TestDamagedDataIsRefused(t *testing.T) {
 				damage.do(t, path)
 				before := tree(t, path)
 				err := openDamaged(t, path)
-				require.True(t, isAny(err, datadir.ErrDamaged, datadir.ErrForeignFolder), "%v", err)
+				require.True(t, isAny(err, datadir.ErrDamaged, datadir.ErrForeignFolder, datadir.ErrOtherName),
+					"%v", err)
 				require.ErrorContains(t, err, damage.say)
 				require.ErrorContains(t, err, "docs/runbook.md#a-disk-is-lost")
 				require.Equal(t, before, tree(t, path), "the folder was changed")

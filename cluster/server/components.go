@@ -30,6 +30,7 @@ import (
 	"github.com/keysteward/keysteward/node/backup/restore"
 	"github.com/keysteward/keysteward/node/backup/schedule"
 	"github.com/keysteward/keysteward/node/clouds"
+	"github.com/keysteward/keysteward/node/datadir"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/confirm"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/watcher"
@@ -144,6 +145,10 @@ func (o *options) assemble(ctx context.Context, queue *logqueue.Queue) (_ *compo
 	log := queue.Logger()
 	c := &components{log: log, logQueue: queue, origins: tracing.NewOrigins(), requestLevel: o.observability.level}
 	c.sockets = o.sockets
+	// A changed host name is also missing from --peers, but adding it there would not help.
+	if err := datadir.CheckName(o.node.dataDir, o.node.name); err != nil {
+		return nil, err
+	}
 	c.initialMembers, err = o.listen.initialMembers(o.node.name)
 	if err != nil {
 		return nil, err

@@ -357,6 +357,22 @@ func TestServerRejectsFolderWithOtherFiles(t *testing.T) {
 	require.Len(t, entries, 1, "folder changed")
 }
 
+func TestRenamedMachineIsToldItsFormerName(t *testing.T) {
+	t.Parallel()
+	host, err := os.Hostname()
+	require.NoError(t, err)
+	for _, peer := range []string{"former", host} {
+		flags, dataDir := flagsOf(t, "--name", host)
+		flags[slices.Index(flags, "--peers")+1] = peer + "=127.0.0.1:1"
+		require.NoError(t, os.MkdirAll(dataDir, 0o700))
+		require.NoError(t, os.WriteFile(filepath.Join(dataDir, "node-id"), []byte("former-0123abcd\n"), 0o600))
+		code, stderr := runServer(t, flags)
+		require.Equal(t, cli.ExitFailure, code)
+		require.Contains(t, stderr, "--name former")
+		require.NotContains(t, stderr, "not the data folder")
+	}
+}
+
 func TestServerReportsPortInUse(t *testing.T) {
 	t.Parallel()
 	var lc net.ListenConfig

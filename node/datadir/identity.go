@@ -14,10 +14,12 @@ import (
 	"github.com/keysteward/keysteward/node/raftlog"
 )
 
-// Opening a data folder can fail with these errors. In both cases the folder is left unchanged.
+// Opening a data folder can fail with these errors. In each case the folder is left unchanged.
 var (
 	// ErrForeignFolder says that the folder contains data that does not belong to this node.
 	ErrForeignFolder = errors.New("not the data folder of a keysteward node")
+	// ErrOtherName says that the folder is that of a node with another name.
+	ErrOtherName = errors.New("node name differs from the one in the data folder")
 	// ErrFolderInUse says that another process uses the folder.
 	ErrFolderInUse = errors.New("data folder is in use by another process")
 )
@@ -49,11 +51,25 @@ func readID(path, name string) (string, error) {
 	if id == "" {
 		return "", fmt.Errorf("%w: %s is empty (%w)", ErrDamaged, filepath.Join(path, idFile), ErrForeignFolder)
 	}
-	suffix, ok := strings.CutPrefix(id, name+"-")
-	if _, err := hex.DecodeString(suffix); !ok || err != nil || len(suffix) != 2*suffixBytes {
-		return "", fmt.Errorf("%s belongs to node %q, this node is %q: %w", path, id, name, ErrForeignFolder)
+	stored := NameOf(id)
+	if _, err := hex.DecodeString(strings.TrimPrefix(id, stored+"-")); stored == "" || err != nil {
+		return "", fmt.Errorf("%s has the invalid node ID %q: %w", path, id, ErrForeignFolder)
+	}
+	if stored != name {
+		return "", fmt.Errorf("%w: %s belongs to %q, and this node is %q. If the machine was renamed, start the "+
+			"node with --name %s, and use that name in --peers. Otherwise give it a --data-dir of its own",
+			ErrOtherName, path, stored, name, stored)
 	}
 	return id, nil
+}
+
+// CheckName returns an error that wraps [ErrOtherName] if the folder is that of a node with another
+// name. It leaves all other faults to [Open].
+func CheckName(path, name string) error {
+	if _, err := readID(path, name); errors.Is(err, ErrOtherName) {
+		return err
+	}
+	return nil
 }
 
 func checkNew(path string) error {

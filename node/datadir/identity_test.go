@@ -65,8 +65,6 @@ func TestForeignFoldersAreRefused(t *testing.T) {
 	for name, files := range map[string]map[string]string{
 		"something else":         {"photo.jpg": "x"},
 		"a log without an ID":    {"raft": "x"},
-		"another node":           {idFile: "n2-0123abcd\n", "raft": "x"},
-		"a longer name":          {idFile: "n1-1-0123abcd\n"},
 		"an ID without a suffix": {idFile: "n1\n"},
 		"a cut ID":               {idFile: "n1-0123\n"},
 		"an empty ID":            {idFile: ""},
@@ -82,6 +80,18 @@ func TestForeignFoldersAreRefused(t *testing.T) {
 			require.ErrorIs(t, err, ErrForeignFolder)
 			require.Equal(t, slices.Sorted(maps.Keys(files)), names(t, path), "touched")
 		})
+	}
+}
+
+func TestFolderOfAnotherNodeTellsItsName(t *testing.T) {
+	t.Parallel()
+	for _, stored := range []string{"n2", "n1-1"} {
+		path := t.TempDir()
+		put(t, path, idFile, stored+"-0123abcd\n")
+		_, err := Open(path, "n1")
+		require.ErrorIs(t, err, ErrOtherName)
+		require.ErrorContains(t, err, "--name "+stored+",")
+		require.Equal(t, []string{idFile}, names(t, path), "touched")
 	}
 }
 
