@@ -277,6 +277,7 @@ func TestStoredBackupsAreListedAndRestored(t *testing.T) {
 	files := []wire.BackupFile{
 		{Name: "whole", ClusterID: "lost", Bytes: 2e6, ValidatorKeys: 16, Keys: []string{"kek-1"}},
 		{Name: "damaged", Error: "not a backup"},
+		{Name: "early", MadeAt: time.Now().Add(time.Hour)},
 	}
 	var restored []string
 	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
@@ -293,6 +294,7 @@ func TestStoredBackupsAreListedAndRestored(t *testing.T) {
 	}
 	sh := at(cluster)
 	require.Regexp(t, `whole +2.0 MB +16 +0 +kek-1\ndamaged .* unknown: not a backup`, sh.prints(t, "backup list"))
+	require.Contains(t, sh.prints(t, "backup list"), "early is dated in the future")
 	for name, cause := range map[string]string{"damaged": "not a backup", "missing": "see keysteward backup list"} {
 		got := sh.run(t, "restore", "--stored", name, "--yes")
 		require.Equal(t, ExitFailure, got.code)

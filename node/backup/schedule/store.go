@@ -1,11 +1,13 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -75,7 +77,7 @@ type File struct {
 const AllClusters = ""
 
 // Files reads the manifests of a cluster's backups, including the backups from before a restore.
-// The newest comes first.
+// The newest state comes first.
 func Files(ctx context.Context, store Store, clusterID string) ([]File, error) {
 	all, err := store.List(ctx)
 	if err != nil {
@@ -84,6 +86,7 @@ func Files(ctx context.Context, store Store, clusterID string) ([]File, error) {
 	list := filterByLineage(all, func(lineage string) bool {
 		return clusterID == AllClusters || lineage == clusterID || strings.HasPrefix(lineage, clusterID+".")
 	})
+	list = newestStateFirst(list, time.Now())
 	files := make([]File, len(list))
 	var reading errgroup.Group
 	reading.SetLimit(concurrentReads)
@@ -95,6 +98,34 @@ func Files(ctx context.Context, store Store, clusterID string) ([]File, error) {
 		})
 	}
 	return files, reading.Wait()
+}
+
+// newestStateFirst reorders a list that is sorted by time, so that a wrong clock cannot put an old
+// state first. The backups of one lineage exchange their places by their Raft index. Only times can
+// compare different lineages, so a time in the future counts as the oldest.
+func newestStateFirst(byTime []Entry, now time.Time) []Entry {
+	future := 0
+	for future < len(byTime) && byTime[future].MadeAt.After(now.Add(maxClockSkew)) {
+		future++
+	}
+	list := slices.Concat(byTime[future:], byTime[:future])
+	lineageOf := func(e Entry) string {
+		lineage, _, _ := backup.ParseName(e.Name)
+		return lineage
+	}
+	byIndex := slices.SortedStableFunc(slices.Values(list), func(a, b Entry) int {
+		return cmp.Compare(backup.IndexOf(b.Name), backup.IndexOf(a.Name))
+	})
+	queues := make(map[string][]Entry)
+	for _, e := range byIndex {
+		queues[lineageOf(e)] = append(queues[lineageOf(e)], e)
+	}
+	for i, e := range list {
+		lineage := lineageOf(e)
+		list[i] = queues[lineage][0]
+		queues[lineage] = queues[lineage][1:]
+	}
+	return list
 }
 
 func manifestOf(ctx context.Context, store Store, name string) (backup.Manifest, error) {

@@ -43,6 +43,38 @@ func TestBackupsNameTheirKEKs(t *testing.T) {
 	require.Equal(t, "c11", files[0].Manifest.ClusterID)
 }
 
+func TestWrongClockDoesNotPutAnOldStateFirst(t *testing.T) {
+	t.Parallel()
+	type stored struct {
+		history string
+		days    int
+		index   uint64
+	}
+	const restored = "0a0b0c0d"
+	for name, want := range map[string][]stored{
+		"the date is in the future":   {{"", -1, 30}, {"", 30, 20}, {"", -3, 10}},
+		"the date has since passed":   {{"", -2, 30}, {"", -1, 20}},
+		"the newest has a bad date":   {{"", 30, 30}, {"", -1, 20}},
+		"it is from before a restore": {{restored, -1, 5}, {"", -3, 30}, {"", 30, 20}},
+	} {
+		store := NewFolder(t.TempDir())
+		var names []string
+		for _, s := range want {
+			m := backup.Manifest{
+				ClusterID: "c1", History: s.history, Index: s.index, MadeAt: time.Now().UTC().AddDate(0, 0, s.days),
+			}
+			names = append(names, m.Name())
+			require.NoError(t, store.Put(t.Context(), m.Name(), strings.NewReader("x")))
+		}
+		files, err := Files(t.Context(), store, AllClusters)
+		require.NoError(t, err)
+		require.Len(t, files, len(names), name)
+		for i, f := range files {
+			require.Equal(t, names[i], f.Name, name)
+		}
+	}
+}
+
 // hangingStore ignores the context, as a network folder does.
 type hangingStore struct {
 	Store

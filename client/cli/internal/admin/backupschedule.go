@@ -94,8 +94,8 @@ func backupListCommand(a *kit.App) *cobra.Command {
 			}
 			return l.Print(cmd.OutOrStdout(), files, func(g *kit.Grid) { storedTable(g, files) })
 		})
-	cmd.Long = `List the backups in the servers' bucket or folder (--backup-to), the newest first. The
-list includes what other clusters wrote there, such as a cluster that was lost.
+	cmd.Long = `List the backups in the servers' bucket or folder (--backup-to), the newest state first.
+The list includes what other clusters wrote there, such as a cluster that was lost.
 keysteward restore --stored NAME restores one of them.`
 	return cmd
 }
@@ -123,5 +123,10 @@ func storedTable(g *kit.Grid, files []wire.BackupFile) {
 	g.Header("NAME", "SIZE", "KEYS", "CLOUDS", "NEEDS KEK")
 	for _, f := range files {
 		g.Row(f.Name, sizeText(f.Bytes), f.ValidatorKeys, f.Clouds, neededKEKsText(f))
+	}
+	for _, f := range files {
+		if time.Until(f.MadeAt) > time.Minute {
+			g.Note("%s is dated in the future, so a clock was wrong, and its state may be old", f.Name)
+		}
 	}
 }
