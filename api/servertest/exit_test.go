@@ -126,6 +126,27 @@ func TestExitIsSignedAndAudited(t *testing.T) {
 	require.Len(t, b.submitted, 1)
 }
 
+func TestExitIsSignedWhileTheBeaconNodeIsDown(t *testing.T) {
+	t.Parallel()
+	h, pubkey, path := withExits(t, &fakeBeacon{err: errors.New("no connection")})
+	h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveValidators{
+		Validators: []*fsmpb.Validator{{Pubkey: pubkey[:], Status: "active_ongoing", Index: 77}},
+	}))
+	exit := func(fields string) *responseRecorder {
+		return h.do(access.RoleOperator, http.MethodPost, path, `{"capellaForkVersion":"0x04010000"`+fields+`}`)
+	}
+	for _, fields := range []string{"", `,"validatorIndex":77,"submit":true`} {
+		requireProblem(t, exit(fields), http.StatusServiceUnavailable, problem.BeaconUnavailable, "")
+	}
+	requireProblem(t, exit(`,"validatorIndex":78`), http.StatusBadRequest, problem.InvalidField, "validatorIndex")
+	require.Empty(t, h.exitRecords())
+
+	signed := read[wire.SignedExit](t, exit(`,"validatorIndex":77`))
+	signature := validator.Signature(unhex(t, signed.Signature))
+	require.True(t, signature.Verify(pubkey, validator.ExitSigningRoot(presentEpoch, 77, [4]byte{4, 1}, [32]byte{1})))
+	require.Len(t, h.exitRecords(), 1)
+}
+
 func TestInvalidExitIsRefused(t *testing.T) {
 	t.Parallel()
 	b := &fakeBeacon{}

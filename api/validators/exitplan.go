@@ -2,6 +2,7 @@ package validators
 
 import (
 	"cmp"
+	"context"
 	"encoding/hex"
 	"errors"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/refusaltext"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/conditions"
@@ -118,7 +120,7 @@ func (c Chain) startOf(epoch uint64) time.Time {
 }
 
 // resolveExitParams determines the values to sign for an exit. They come from the request, and from
-// the beacon node if there is one.
+// the beacon node. An exit with a given index that is only to be signed can do without the latter.
 func (s *Service) resolveExitParams(
 	c *httpserver.Call, chain *Chain, pubkey validator.PublicKey, body wire.ExitRequest,
 ) (params exitParams, err error) {
@@ -129,29 +131,26 @@ func (s *Service) resolveExitParams(
 	if body.ValidatorIndex != nil && *body.ValidatorIndex < 0 {
 		return params, problem.BadField("validatorIndex", "%d is negative", *body.ValidatorIndex)
 	}
-	if s.cfg.Beacon == nil {
-		switch {
-		case body.Submit, body.ValidatorIndex == nil:
-			return params, errNoBeaconNode()
-		case given == [4]byte{}:
-			return params, problem.BadField("capellaForkVersion", "required on a custom network without a beacon node")
-		}
-		//nolint:gosec // not negative
-		return exitParams{epoch: chain.exitEpoch(time.Now()), index: uint64(*body.ValidatorIndex), version: given}, nil
+	ctx := c.Context()
+	needsBeaconNode := body.Submit || body.ValidatorIndex == nil
+	if !needsBeaconNode {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, beaconTimeout)
+		defer cancel()
 	}
-	v, err := s.exitGroups.take(pubkey, func(pubkeys []validator.PublicKey) (foundValidators, error) {
-		return s.lookUpValidator(c, beacon.RecallQueue, pubkeys...)
-	})
-	if err != nil {
-		return params, beaconProblem(err)
-	}
-	preview, params, err := s.planExit(c, chain, pubkey, v)
+	v, rules, err := s.lookUpExiting(ctx, pubkey)
 	switch {
-	case err != nil:
+	case err != nil && needsBeaconNode:
 		return params, err
+	case err != nil:
+		return chain.exitWithoutBeaconNode(c.Node().View().Key(pubkey[:]), *body.ValidatorIndex, given)
+	case v == nil:
+		return params, errNoValidator(pubkey.String())
+	}
+	preview, params := chain.predictExit(c.Node().View(), pubkey, v, rules)
+	switch {
 	case body.ValidatorIndex != nil && *body.ValidatorIndex != preview.ValidatorIndex:
-		return params, problem.BadField("validatorIndex", "key %s has index %d, not %d", pubkey, preview.ValidatorIndex,
-			*body.ValidatorIndex)
+		return params, errWrongIndex(pubkey, preview.ValidatorIndex, *body.ValidatorIndex)
 	// If the validator cannot exit yet, refuse only to submit the exit, not to sign it. A signed
 	// exit never expires (EIP-7044), so it can be submitted later.
 	case preview.Obstacle != "" && body.Submit:
@@ -163,6 +162,45 @@ func (s *Service) resolveExitParams(
 	}
 	params.version = cmp.Or(given, params.version)
 	return params, nil
+}
+
+// lookUpExiting asks the beacon node for what an exit needs. v is nil if the chain does not know
+// the key.
+func (s *Service) lookUpExiting(
+	ctx context.Context, pubkey validator.PublicKey,
+) (v *beacon.Validator, rules beacon.Rules, err error) {
+	if s.cfg.Beacon == nil {
+		return nil, rules, errNoBeaconNode()
+	}
+	v, err = s.exitGroups.take(pubkey, func(pubkeys []validator.PublicKey) (foundValidators, error) {
+		return s.lookUpWithin(ctx, beacon.RecallQueue, pubkeys...)
+	})
+	if err == nil && v != nil {
+		rules, err = s.cfg.Beacon.Rules(ctx)
+	}
+	if err != nil {
+		return nil, rules, beaconProblem(err)
+	}
+	return v, rules, nil
+}
+
+// exitWithoutBeaconNode returns the values to sign for the caller's validator index, unless the
+// state has recorded another index.
+func (c Chain) exitWithoutBeaconNode(k *fsmpb.Key, index int64, version [4]byte) (exitParams, error) {
+	recorded := httpserver.Int(k.GetValidatorIndex())
+	switch {
+	case k.GetValidatorStatus() != "" && recorded != index:
+		return exitParams{}, errWrongIndex(validator.PublicKey(k.GetPubkey()), recorded, index)
+	case version == [4]byte{}:
+		return exitParams{}, problem.BadField("capellaForkVersion",
+			"required on a custom network without a beacon node that answers")
+	}
+	//nolint:gosec // not negative
+	return exitParams{epoch: c.exitEpoch(time.Now()), index: uint64(index), version: version}, nil
+}
+
+func errWrongIndex(pubkey validator.PublicKey, index, given int64) error {
+	return problem.BadField("validatorIndex", "key %s has index %d, not %d", pubkey, index, given)
 }
 
 // givenForkVersion returns the Capella fork version from the request or the network's

@@ -2,6 +2,7 @@ package validators
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -242,10 +243,17 @@ func (s *Service) stakeOf(
 func (s *Service) lookUpValidator(
 	c *httpserver.Call, use beacon.QueueUse, pubkeys ...validator.PublicKey,
 ) (map[validator.PublicKey]*beacon.Validator, error) {
+	return s.lookUpWithin(c.Context(), use, pubkeys...)
+}
+
+// lookUpWithin is lookUpValidator for a lookup that must end before the request does.
+func (s *Service) lookUpWithin(
+	ctx context.Context, use beacon.QueueUse, pubkeys ...validator.PublicKey,
+) (map[validator.PublicKey]*beacon.Validator, error) {
 	if s.cfg.Lookup == nil {
-		return s.cfg.Beacon.Validators(c.Context(), pubkeys)
+		return s.cfg.Beacon.Validators(ctx, pubkeys)
 	}
-	return s.cfg.Lookup(c.Context(), pubkeys, use)
+	return s.cfg.Lookup(ctx, pubkeys, use)
 }
 
 func stakeOnChain(view *fsm.View, pubkey validator.PublicKey, v *beacon.Validator) stake.Validator {

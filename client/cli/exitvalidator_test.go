@@ -2,7 +2,9 @@ package cli
 
 import (
 	"encoding/json"
+	"fmt"
 	"math"
+	"net/http"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -78,6 +80,25 @@ func TestKeysExitPrintsTheSignedMessage(t *testing.T) {
 	require.Zero(t, got.code, got.err)
 	require.Contains(t, got.err, "its status is unknown")
 	require.Contains(t, got.out, `"validator_index":"0"`)
+}
+
+func TestKeysExitWithAnIndexNeedsNoPreview(t *testing.T) {
+	t.Parallel()
+	cluster, key := staking(t)
+	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Path != "/v1/exit-previews" {
+			return false
+		}
+		w.Header().Set("Content-Type", "application/problem+json")
+		w.Header().Set("Retry-After", "30")
+		w.WriteHeader(http.StatusServiceUnavailable)
+		fmt.Fprint(w, `{"type":"beacon-unavailable","title":"Beacon node unavailable","status":503}`)
+		return true
+	}
+	got := at(cluster).run(t, "keys", "exit", key, "--yes", "--print", "--validator-index", "7")
+	require.Zero(t, got.code, got.err)
+	require.Contains(t, got.err, "its status is unknown")
+	require.Contains(t, got.out, `"validator_index":"7"`)
 }
 
 func TestKeysExitChecksArgumentsFirst(t *testing.T) {

@@ -2,9 +2,12 @@ package stakes
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
@@ -16,6 +19,26 @@ import (
 // most [client.MaxExitBatch] keys.
 func (r *exitRun) lookUp(pubkeys []string) (wire.ExitPreviews, error) {
 	return r.client.PreviewExits(r.cmd.Context(), wire.ExitBatch{Pubkeys: pubkeys})
+}
+
+// optionalPreviewTime limits the lookup of a validator whose index the user has given.
+const optionalPreviewTime = 5 * time.Second
+
+// lookUpIfPossible is like lookUp, but returns a validator without a status if the user has given
+// its index and no beacon node answers. If the servers themselves fail, so does the next request.
+func (r *exitRun) lookUpIfPossible(pubkeys []string) (wire.ExitPreviews, error) {
+	if r.request.ValidatorIndex == nil {
+		return r.lookUp(pubkeys)
+	}
+	ctx, cancel := context.WithTimeout(r.cmd.Context(), optionalPreviewTime)
+	defer cancel()
+	found, err := r.client.PreviewExits(ctx, wire.ExitBatch{Pubkeys: pubkeys})
+	unanswered := errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrOutcomeUnknown)
+	if unanswered || client.IsType(err, client.TypeNoBeaconNode) {
+		unknown := wire.ExitPreview{Pubkey: pubkeys[0], ValidatorIndex: r.validatorIndex}
+		return wire.ExitPreviews{Validators: []wire.ExitPreview{unknown}}, nil
+	}
+	return found, err
 }
 
 // lookUpNamed looks up the validators of the keys that the user named. With --print or --out, a key
@@ -34,10 +57,7 @@ func (r *exitRun) lookUpNamed(keys []string) (validators []wire.ExitPreview, _ e
 		}
 	}
 	for batch := range slices.Chunk(keys, client.MaxExitBatch) {
-		found, err := r.lookUp(batch)
-		if r.request.ValidatorIndex != nil && client.IsType(err, client.TypeNoBeaconNode) {
-			return []wire.ExitPreview{{Pubkey: keys[0], ValidatorIndex: r.validatorIndex}}, nil
-		}
+		found, err := r.lookUpIfPossible(batch)
 		if err != nil {
 			return nil, err
 		}

@@ -75,7 +75,7 @@ was refused" in the runbook.
 	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	flags.BoolVar(&f.print, "print", false, "print the signed exits instead of submitting them")
 	flags.Int64Var(&f.validatorIndex, "validator-index", 0,
-		"index of the validator on the beacon chain, for one key (needs --print or --out)")
+		"index of the validator, to sign one exit while no beacon node answers (needs --print or --out)")
 	flags.StringVar(&f.capellaVersion, "capella-fork-version", "",
 		"Capella fork version of a custom network (default: reported by the servers' beacon node)")
 	kit.AddPoolFlag(cmd, &f.pool, "select the validators of this pool; with public keys, reject keys of other pools")
@@ -330,7 +330,7 @@ func (r *exitRun) confirm(validators []wire.ExitPreview) error {
 func showExits(w io.Writer, validators []wire.ExitPreview) (obstacles int) {
 	g := kit.NewGrid(w)
 	if v := validators[0]; v.Status == "" {
-		g.Note("validator %d, key %s: the servers have no beacon node, so its status is unknown",
+		g.Note("validator %d, key %s: no beacon node has answered, so its status is unknown",
 			v.ValidatorIndex, v.Pubkey)
 		return 0
 	}
