@@ -95,7 +95,7 @@ func (t accessToken) warningStart() time.Time { return t.expires.Add(-t.lifetime
 
 // isInUse reports whether the token is still in use, so that its expiry deserves a warning. A pod's
 // token counts as in use even without requests, because a stopped pod needs the token at its next
-// start.
+// start. So does one that may wait for an exit.
 func (t accessToken) isInUse(use TokenUse, now time.Time) bool {
 	inUse := func(last time.Time) bool {
 		return now.Sub(last) < max(t.lifetime()/inUseDivisor, maxValidatorRequestGap)
@@ -105,9 +105,18 @@ func (t accessToken) isInUse(use TokenUse, now time.Time) bool {
 		return inUse(t.expires) || inUse(use.Last)
 	case t.expires.Sub(t.created) <= temporaryLifetime:
 		return inUse(use.ByValidator)
+	case mayWaitForExit(t.caller):
+		return inUse(t.expires) || inUse(use.Last)
 	}
 	return inUse(use.Last)
 }
+
+// mayWaitForExit reports whether a token has the grant of Lido's ejector, which can send no request
+// for months, and must then be served at once.
+func mayWaitForExit(c Caller) bool { return c.Role == RoleOperator && len(c.Pools) > 0 }
+
+// MayWaitForExit reports whether the token counts as needed because it may be an ejector's.
+func (t ExpiringToken) MayWaitForExit() bool { return mayWaitForExit(t.Caller) }
 
 // MayServe reports whether a pod that authenticates with this token could be using keys of the
 // named pool.

@@ -21,6 +21,7 @@ import (
 	"github.com/keysteward/keysteward/api/internal/problem"
 	"github.com/keysteward/keysteward/api/overview/facts"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
@@ -144,6 +145,25 @@ func TestTokenExpiryWarnsOnlyOfLongLivedTokensInUse(t *testing.T) {
 		h.requireAttention("token-expiring", withBearer(monthly))
 		h.requireAttention("", h.limitedToken(access.RoleViewer, []string{"team"}, nil))
 		h.revoke(monthly)
+		h.requireAttention("")
+	})
+}
+
+func TestUnusedTokenOfAnEjectorDoesNotEndUnannounced(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		h.node.RaiseFeatureLevel()
+		h.node.Must(fsmpb.NewCommand(&fsmpb.CreateToken{Token: &fsmpb.Token{
+			Name: "ejector", Role: string(access.RoleOperator), Pools: []string{"default"}, Sha256: make([]byte, 32),
+			ExpiresWallMs: time.Now().Add(90 * oneDay).UnixMilli(),
+		}}))
+		h.advance(74 * oneDay)
+		h.requireAttention("")
+		h.advance(6 * oneDay)
+		it := h.requireAttention("token-expiring")[0]
+		require.Equal(h, "Token ejector expires soon", it.Title)
+		require.Contains(h, it.Action, "--expires-in 0")
+		h.advance(41 * oneDay)
 		h.requireAttention("")
 	})
 }

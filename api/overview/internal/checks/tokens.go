@@ -18,7 +18,7 @@ var (
 	TokenExpiring = &Kind{
 		Code: "token-expiring", Severity: warning, Area: wire.AreaCluster,
 		Alert: "KeystewardTokenEnds", Runbook: "a-token-expires",
-		When: "a pod's token, or any other token in use, is in the " +
+		When: "the token of a pod or of a pool's operator, or any other token in use, is in the " +
 			"[last sixth of its lifetime](../operate/access.md#expiry) or has expired",
 	}
 	TokenExpired = &Kind{
@@ -88,6 +88,8 @@ func (g tokenGroup) item(now time.Time) Item {
 		it.Text += " Validators still send " + g.singularOrPlural("it", "them") + ", and miss their duties."
 	case first.Caller.Pod != nil:
 		it.Text += " A pod cannot sign without a valid token."
+	case first.MayWaitForExit():
+		it.Text += " If it is an ejector's, exits are refused without it, even if none was requested so far."
 	default:
 		it.Text += " It was used recently."
 	}
@@ -130,7 +132,7 @@ func (g tokenGroup) action() string {
 	action := g.singularOrPlural("Extend the token; its holder does not need to change anything. "+
 		"If it is no longer needed, revoke it.",
 		"Extend the tokens; their holders do not need to change anything. Revoke those that are no longer needed.")
-	if g[0].Caller.Pod != nil {
+	if g[0].Caller.Pod != nil || g[0].MayWaitForExit() {
 		action += " Add --expires-in 0 to remove the expiry."
 	}
 	return action
