@@ -19,3 +19,13 @@ func TestDebianServiceCanOpenATPM(t *testing.T) {
 	require.Regexp(t, "(?m)^CapabilityBoundingSet=$", string(service),
 		"only this keeps the service from setting the clock")
 }
+
+func TestDebianProxyRunsAsAUserOfItsOwn(t *testing.T) {
+	t.Parallel()
+	users, err := os.ReadFile("debian/sysusers.conf")
+	require.NoError(t, err)
+	require.Regexp(t, "(?m)^u keysteward-proxy ", string(users))
+	service, err := os.ReadFile("debian/keysteward-signer-proxy@.service")
+	require.NoError(t, err)
+	require.Regexp(t, "(?m)^User=keysteward-proxy$", string(service))
+}
