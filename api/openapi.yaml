@@ -5338,6 +5338,7 @@ components:
         loadedVersion: {type: string, description: "Chosen by the proxy; it changes whenever `loaded` does."}
         loaded: {type: array, items: {type: string}, description: "The keys that the client has. Left out while the leader knows this version."}
         client: {$ref: "#/components/schemas/ClientFindings"}
+        keystores: {$ref: "#/components/schemas/KeystorePage"}
 
     ClientFindings:
       type: object
@@ -5355,6 +5356,19 @@ components:
         settingsError: {type: string, description: "Why the pool's other settings cannot be set, or a former one cannot be deleted."}
         gloasEpoch: {type: integer, format: int64, x-go-type-skip-optional-pointer: false, description: "The epoch of Gloas in the client's own schedule, or 9223372036854775807 if that has none. Absent if the schedule cannot be read."}
         hezeEpoch: {type: integer, format: int64, x-go-type-skip-optional-pointer: false, description: "The same for Heze. Proxies before 0.13.0 do not send it."}
+        signers: {type: integer, description: "How many addresses the proxy has in `--signer`. Absent with `--load-balanced`, and before 0.13.0."}
+
+    KeystorePage:
+      type: object
+      additionalProperties: false
+      required: [page, pages, pubkeys]
+      description: |
+        A part of the keys for which a validator client has keystores. Each report has the next part.
+        Absent if the client has none, and before 0.13.0.
+      properties:
+        page: {type: integer, description: "Number of this part, from 0. Only the first 200 are read."}
+        pages: {type: integer, description: "Number of parts."}
+        pubkeys: {type: array, items: {type: string}}
 
     PoolShare:
       type: object
@@ -6054,8 +6068,8 @@ components:
       additionalProperties: false
       properties:
         submit: {type: boolean, description: Submit the exit through the beacon node.}
-        validatorIndex: {type: integer, format: int64, minimum: 0, x-go-type-skip-optional-pointer: false, description: Required if the servers have no beacon node.}
-        capellaForkVersion: {type: string, description: "0x and 8 hex digits: for custom networks, if the servers have no beacon node."}
+        validatorIndex: {type: integer, format: int64, minimum: 0, x-go-type-skip-optional-pointer: false, description: "Required to sign while the servers have no beacon node, or none that answers."}
+        capellaForkVersion: {type: string, description: "0x and 8 hex digits: for custom networks, if no beacon node answers."}
     SignedExit:
       type: object
       additionalProperties: false

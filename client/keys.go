@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/keysteward/keysteward/api/wire"
@@ -23,7 +24,10 @@ const beaconWait = 6 * time.Second
 // [TypeNotFound].
 func (c *Client) CheckKeys(ctx context.Context, check wire.KeyCheck) ([]wire.KeyFinding, error) {
 	q := call{method: http.MethodPost, path: "/v1/key-checks", json: check, limit: maxList}
-	if check.Operation == wire.KeyCheckOperationExit {
+	asksBeaconNode := []wire.KeyCheckOperation{
+		wire.KeyCheckOperationExit, wire.KeyCheckOperationImport, wire.KeyCheckOperationMove,
+	}
+	if slices.Contains(asksBeaconNode, check.Operation) {
 		q.wait = beaconWait
 	}
 	answer, err := doAs[wire.KeyFindings](ctx, c, q)

@@ -24,6 +24,11 @@ var (
 		alert: "KeystewardNeedsAttention", runbook: "by-alert",
 		when: "the last scheduled backup failed",
 	})
+	BackupUnscheduled = declare(Kind{
+		code: "backup-unscheduled", severity: "warning", area: "cluster",
+		alert: "KeystewardNeedsAttention", runbook: "by-alert",
+		when: "a member has scheduled backups, and a voter has none",
+	})
 	BeaconNode = declare(Kind{
 		code: "beacon-node", severity: "warning", area: "keys",
 		alert: "KeystewardBeaconNodeDown", runbook: "by-alert",
@@ -226,6 +231,14 @@ var (
 		alert: "KeystewardDutiesMissed", runbook: "duties-are-missed",
 		when: "active validators whose keys no pod holds missed two epochs",
 	})
+	KeysInWrongPool = declare(Kind{
+		code: "keys-in-wrong-pool", severity: "warning", area: "keys",
+		alert: "KeystewardNeedsAttention", runbook: "fees-go-to-another-address",
+		when: "a key's withdrawal address is that of another pool, which has another fee recipient",
+		notes: []string{
+			"The pool `default` is not checked.",
+		},
+	})
 	KeysLackCopies = declare(Kind{
 		code: "keys-lack-copies", severity: "warning", area: "keys",
 		alert: "KeystewardKeysUnserved", runbook: "shared-keys-lack-clients",
@@ -251,6 +264,14 @@ var (
 		code: "keys-without-pool", severity: "warning", area: "keys",
 		alert: "KeystewardNeedsAttention", runbook: "by-alert",
 		when: "adopted keys [wait for a pool](../operate/restores.md#offered-and-adopted-keys)",
+	})
+	KeystoreInClient = declare(Kind{
+		code: "keystore-in-client", severity: "critical", area: "keys",
+		alert: "KeystewardNeedsAttention", runbook: "by-alert",
+		when: "a `signer-proxy` reports that its validator client has keystores of the cluster's keys",
+		notes: []string{
+			"Retired keys do not count, nor do imported keys that wait for their confirmation. The item ends when the client runs without the keystores, or when its proxy stops.",
+		},
 	})
 	KeystoresAllowed = declare(Kind{
 		code: "keystores-allowed", severity: "warning", area: "keys",
@@ -447,6 +468,14 @@ var (
 			"The item ends after five successful blocks in a row. If another block or payload is lost, all losses of the last hour count again.",
 		},
 	})
+	ProxyLacksNodes = declare(Kind{
+		code: "proxy-lacks-nodes", severity: "warning", area: "keys",
+		alert: "KeystewardNeedsAttention", runbook: "by-alert",
+		when: "a `signer-proxy` has so few addresses in `--signer` that it would stop after a loss of nodes that the cluster survives",
+		notes: []string{
+			"Only proxies with `--pool` or `--keymanager-url` report their addresses.",
+		},
+	})
 	QuarantineUnproven = declare(Kind{
 		code: "quarantine-unproven", severity: "warning", area: "keys",
 		alert: "KeystewardKeysRest", runbook: "keys-stay-in-quarantine",
@@ -562,7 +591,7 @@ var (
 	TokenExpiring = declare(Kind{
 		code: "token-expiring", severity: "warning", area: "cluster",
 		alert: "KeystewardTokenEnds", runbook: "a-token-expires",
-		when: "a pod's token, or any other token in use, is in the [last sixth of its lifetime](../operate/access.md#expiry) or has expired",
+		when: "the token of a pod or of a pool's operator, or any other token in use, is in the [last sixth of its lifetime](../operate/access.md#expiry) or has expired",
 	})
 	TokenReviewsFail = declare(Kind{
 		code: "token-reviews-fail", severity: "critical", area: "cluster",

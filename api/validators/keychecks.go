@@ -60,6 +60,9 @@ func (s *Service) checkKeys(c *httpserver.Call, body wire.KeyCheck) (httpserver.
 			facts[i].Destination = body.Pool
 		}
 	}
+	if op == conditions.Import || op == conditions.Move {
+		s.addOwners(c, view, facts)
+	}
 	if op.NeedsIncoming() {
 		s.addIncoming(c, facts)
 	}

@@ -2449,6 +2449,9 @@ type ClientFindings struct {
 
 	// SettingsError Why the pool's other settings cannot be set, or a former one cannot be deleted.
 	SettingsError string `json:"settingsError,omitempty,omitzero"`
+
+	// Signers How many addresses the proxy has in `--signer`. Absent with `--load-balanced`, and before 0.13.0.
+	Signers int `json:"signers,omitempty,omitzero"`
 }
 
 // CloudAction defines model for CloudAction.
@@ -3276,13 +3279,13 @@ type ExitPreviews struct {
 
 // ExitRequest defines model for ExitRequest.
 type ExitRequest struct {
-	// CapellaForkVersion 0x and 8 hex digits: for custom networks, if the servers have no beacon node.
+	// CapellaForkVersion 0x and 8 hex digits: for custom networks, if no beacon node answers.
 	CapellaForkVersion string `json:"capellaForkVersion,omitempty,omitzero"`
 
 	// Submit Submit the exit through the beacon node.
 	Submit bool `json:"submit,omitempty,omitzero"`
 
-	// ValidatorIndex Required if the servers have no beacon node.
+	// ValidatorIndex Required to sign while the servers have no beacon node, or none that answers.
 	ValidatorIndex *int64 `json:"validatorIndex,omitempty"`
 }
 
@@ -3813,6 +3816,17 @@ type KeyValues struct {
 // KeyValuesSpec defines model for KeyValuesSpec.
 type KeyValuesSpec struct {
 	Kv []json.RawMessage `json:"kv"`
+}
+
+// KeystorePage A part of the keys for which a validator client has keystores. Each report has the next part.
+// Absent if the client has none, and before 0.13.0.
+type KeystorePage struct {
+	// Page Number of this part, from 0. Only the first 200 are read.
+	Page int `json:"page"`
+
+	// Pages Number of parts.
+	Pages   int      `json:"pages"`
+	Pubkeys []string `json:"pubkeys"`
 }
 
 // KubernetesCluster defines model for KubernetesCluster.
@@ -5081,6 +5095,10 @@ type PoolPodReport struct {
 
 	// Group One of the pool's `shared.groups`.
 	Group string `json:"group,omitempty,omitzero"`
+
+	// Keystores A part of the keys for which a validator client has keystores. Each report has the next part.
+	// Absent if the client has none, and before 0.13.0.
+	Keystores KeystorePage `json:"keystores,omitempty,omitzero"`
 
 	// Loaded The keys that the client has. Left out while the leader knows this version.
 	Loaded []string `json:"loaded,omitempty,omitzero"`

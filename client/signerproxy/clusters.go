@@ -104,6 +104,15 @@ func (p *Proxy) recordCluster(node int, cluster string) {
 	p.cfg.Logger.Warn("signers belong to different clusters: correct --signer", "clusters", list)
 }
 
+// countAddresses returns how many different addresses of nodes the proxy has.
+func (p *Proxy) countAddresses() int {
+	hosts := make(map[string]bool)
+	for _, node := range p.nodes {
+		hosts[node.Host] = true
+	}
+	return len(hosts)
+}
+
 // discoverEvery is the time between two requests to the nodes that [Proxy.keepWarm] does not
 // contact.
 const discoverEvery = time.Minute

@@ -31,6 +31,9 @@ type keymanager interface {
 	// list returns the client's remote keys in any order, in lower case. Neither the caller nor the
 	// implementation may change the returned slice.
 	list(ctx context.Context) ([]remoteKey, error)
+	// listKeystores returns the keys that the client lists as keystores, in lower case. Lighthouse
+	// includes its remote keys.
+	listKeystores(ctx context.Context) ([]string, error)
 	// add and remove fail unless they succeed for every key.
 	add(ctx context.Context, keys []string) error
 	remove(ctx context.Context, keys []string) error

@@ -38,16 +38,20 @@ type keyLoader struct {
 	// that for two epochs if doppelganger detection is on. The field turns off the workaround that
 	// removes a key and adds it again (importAgain), because the detection would reject the key. It
 	// stays false for a pod in a shared pool, which cannot use doppelganger detection.
-	delaysImports              bool
-	removeFault, reimportFault faultTracker
+	delaysImports bool
+	// keystoresDue is when the client is next asked for its keystores.
+	keystoresDue time.Time
+
+	removeFault, reimportFault, keystoresFault faultTracker
 }
 
 func newKeyLoader(s *shareReporter) *keyLoader {
 	return &keyLoader{
-		shareReporter: s,
-		settings:      newSettingsSyncer(s),
-		removeFault:   faultTracker{what: "key removal"},
-		reimportFault: faultTracker{what: "second import"},
+		shareReporter:  s,
+		settings:       newSettingsSyncer(s),
+		removeFault:    faultTracker{what: "key removal"},
+		reimportFault:  faultTracker{what: "second import"},
+		keystoresFault: faultTracker{what: "keystore check"},
 	}
 }
 
@@ -85,6 +89,7 @@ func (l *keyLoader) list(ctx context.Context) error {
 	}
 	if err != nil {
 		l.settings.checkAll()
+		l.keystoresDue = time.Time{} // The client may restart with other files.
 	}
 	if !slices.Equal(listed, l.listed) {
 		l.setListed(listed)
@@ -132,6 +137,7 @@ func (l *keyLoader) load(ctx context.Context) (changed bool, err error) {
 	if err := l.list(ctx); err != nil {
 		return false, err
 	}
+	l.examineKeystores(ctx)
 	l.mu.Lock()
 	share := l.share
 	l.mu.Unlock()

@@ -25,6 +25,9 @@ type memoryClient struct {
 	// fail can return an error for a call, such as "set 0xa gas limit". If it is nil, no call
 	// fails.
 	fail func(call string) error
+	// keystores has the keys with which the client signs by itself.
+	keystores    []string
+	keystoresErr error
 	// unlisted makes the client accept keys without listing them.
 	unlisted bool
 	// writes lists the calls that could change something.
@@ -61,6 +64,15 @@ func (c *memoryClient) list(context.Context) ([]remoteKey, error) {
 		return nil, err
 	}
 	return c.keys, nil
+}
+
+// listKeystores includes the remote keys, as Lighthouse does.
+func (c *memoryClient) listKeystores(context.Context) ([]string, error) {
+	keys := slices.Clone(c.keystores)
+	for _, key := range c.keys {
+		keys = append(keys, key.Pubkey)
+	}
+	return keys, c.keystoresErr
 }
 
 func (c *memoryClient) add(_ context.Context, keys []string) error {

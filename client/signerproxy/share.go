@@ -45,6 +45,8 @@ type ShareConfig struct {
 	// OwnBuilders says that the operator has given the client its builders with its own flags. The
 	// proxy then does not set the pool's.
 	OwnBuilders bool
+	// LoadBalanced says that the proxy's addresses lead to all nodes, however few they are.
+	LoadBalanced bool
 }
 
 var (
@@ -107,6 +109,8 @@ type shareReporter struct {
 	// findings tells the cluster which client this is, which settings it refuses, and which forks it
 	// has scheduled.
 	findings wire.ClientFindings
+	// keystores has the keys with which the client signs by itself.
+	keystores keystorePages
 	// reimport is the state of a workaround for Teku, which gives a new key sync committee duties
 	// only after a second import.
 	reimport reimport
@@ -134,6 +138,9 @@ func newShareReporter(p *Proxy, cfg ShareConfig) (s *shareReporter, err error) {
 	}
 	s.refusedKeys = map[string]bool{}
 	s.findings = wire.ClientFindings{Checked: true, OwnBuilders: cfg.OwnBuilders, HasBuilders: cfg.OwnBuilders}
+	if !cfg.LoadBalanced {
+		s.findings.Signers = p.countAddresses()
+	}
 	s.post = p.postReport
 	s.reimport.lastSync = map[string]time.Time{}
 	if cfg.Pool != "" {
@@ -219,7 +226,8 @@ func (s *shareReporter) awaitTakeover(ctx context.Context) {
 		return
 	}
 	limit := 4 * s.epoch()
-	s.log.Info("leaving pool; signing until other pods serve the keys", "pool", s.Pool, "limit", limit)
+	s.log.Info("leaving pool; signing until other pods serve the keys, or until a second signal",
+		"pool", s.Pool, "limit", limit)
 	wake(s.reportNow)
 	if !sleep.UnlessCalled(ctx, limit, s.done.c) {
 		return
@@ -294,6 +302,7 @@ func (s *shareReporter) nextReport() wire.PoolPodReport {
 		ShareVersion:  s.share.ShareVersion,
 		LoadedVersion: s.loadedVersion,
 		Client:        s.findings,
+		Keystores:     s.keystores.next(),
 	}
 	switch {
 	case s.clientFault.err != nil:

@@ -82,6 +82,8 @@ func (c *simClient) list(context.Context) ([]remoteKey, error) {
 	return c.listed, nil
 }
 
+func (c *simClient) listKeystores(context.Context) ([]string, error) { return nil, nil }
+
 func (c *simClient) add(_ context.Context, keys []string) error {
 	c.sim.mu.Lock()
 	defer c.sim.mu.Unlock()

@@ -79,11 +79,12 @@ func (s *Sources) Started() time.Time {
 // Collector collects facts, and remembers what it needs for the next time. It is not safe for
 // concurrent use.
 type Collector struct {
-	sources  *Sources
-	last     *Facts
-	history  auditHistory
-	silent   duty.SilentScan
-	pqCounts pq.Counter
+	sources   *Sources
+	last      *Facts
+	history   auditHistory
+	silent    duty.SilentScan
+	pqCounts  pq.Counter
+	misplaced misplacedScan
 }
 
 // Hints say what the checks made of earlier facts. They decide how soon a scan is repeated,
@@ -119,6 +120,7 @@ func (c *Collector) Collect(now time.Time, hints Hints) *Facts {
 	c.addMembers(f)
 	c.addChain(f, hints.IsRecovering)
 	c.addCredentials(f)
+	f.Misplaced = c.misplaced.recent(view, now)
 	if pqview.Applies(view, f.PQForks()) {
 		f.PQ = c.pqCounts.Recent(view)
 	}

@@ -73,6 +73,9 @@ type Facts struct {
 	// it can be older than the other facts.
 	PQ *pq.Summary
 
+	// Misplaced can be older than the other facts in a large cluster.
+	Misplaced []MisplacedKeys
+
 	// RecipientChanged says when each pool last changed its fee recipient.
 	RecipientChanged map[string]time.Time
 	// past goes on following the audit log, so it can be newer than the other facts.

@@ -57,6 +57,9 @@ type Facts struct {
 	// holder would move with it.
 	Destination string
 	PodFollows  bool
+	// OtherOwner is the validator's withdrawal address, if [Owners.RightPool] finds that the key
+	// does not belong in the pool that it enters.
+	OtherOwner string
 	// Moving has the raw public keys of all keys that would move together.
 	Moving map[string]bool
 }
@@ -88,6 +91,9 @@ func (f Facts) list(report reportFunc) {
 	f.listSecret(report)
 	f.listPauses(report)
 	f.listIzar(report)
+	if f.OtherOwner != "" {
+		report(otherOwner, f.OtherOwner)
+	}
 	if f.Destination != "" {
 		f.listMove(report)
 	}

@@ -186,6 +186,14 @@ var sentences = [conditionCount]sentence{
 		advice: "if the key must not sign, run keysteward pause with its public key",
 	},
 	entersPause: {code: "enters-pause", text: "the pause of {} applies to the key after the move"},
+	otherOwner: {
+		code: "other-owner", text: "the validator has the withdrawal address of another pool ({})",
+		advice: "its fees would not go to that pool's fee recipient, so move the key there with keysteward keys move",
+		adviceFor: map[Operation]string{
+			Move: "in pool {pool} its fees do not go to that pool's fee recipient, " +
+				"which a staking protocol can fine as theft",
+		},
+	},
 	derived: {
 		code: "derived", text: "the key is derived from the seed",
 		advice: "only an imported key has a secret of its own to erase",

@@ -87,6 +87,7 @@ const (
 	podLoses
 	leavesPause
 	entersPause
+	otherOwner
 	derived
 	onlyCopy
 	onlyCopyRetired
@@ -144,6 +145,7 @@ var table = [conditionCount][operationCount]Decision{
 	podLoses:             {pass, pass, pass, pass, pass, pass, pass, pass, pass, warn, pass, pass},
 	leavesPause:          {pass, pass, pass, pass, pass, pass, pass, pass, pass, warn, pass, pass},
 	entersPause:          {pass, pass, pass, pass, pass, pass, pass, pass, pass, warn, pass, pass},
+	otherOwner:           {pass, pass, pass, pass, pass, pass, pass, pass, warn, warn, pass, pass},
 	derived:              {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, deny},
 	onlyCopy:             {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, deny},
 	onlyCopyRetired:      {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, deny},

@@ -24,8 +24,9 @@ type Report struct {
 	ShareVersion  string                `json:"shareVersion"`
 	LoadedVersion string                `json:"loadedVersion"`
 	Loaded        []validator.PublicKey `json:"loaded"`
-	// Client is read only by the node that receives the report.
-	Client ClientFindings `json:"client,omitzero"`
+	// Client and Keystores are read only by the node that receives the report.
+	Client    ClientFindings `json:"client,omitzero"`
+	Keystores KeystorePage   `json:"keystores,omitzero"`
 
 	Pod     *fsmpb.Pod    `json:"pod"`
 	Caller  *fsmpb.Caller `json:"caller"`
@@ -51,6 +52,15 @@ type ClientFindings struct {
 	SettingsError      string  `json:"settingsError,omitempty"`
 	GloasEpoch         *uint64 `json:"gloasEpoch,omitempty"`
 	HezeEpoch          *uint64 `json:"hezeEpoch,omitempty"`
+	Signers            int     `json:"signers,omitempty"`
+}
+
+// KeystorePage is a part of a validator client's keystores, as in openapi.yaml. The keys are text,
+// so that a malformed one cannot make the whole report invalid.
+type KeystorePage struct {
+	Page    int      `json:"page"`
+	Pages   int      `json:"pages"`
+	Pubkeys []string `json:"pubkeys"`
 }
 
 // PoolOfPod returns the pool whose keys a pod serves, as a pod of a shared pool or with an

@@ -2,6 +2,7 @@ package signer
 
 import (
 	"cmp"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -55,6 +56,11 @@ type ClientNote struct {
 	// NamedRecipient is when the client last had a message signed that names a fee recipient: a
 	// validator registration or proposer preferences.
 	NamedRecipient time.Time `json:"namedRecipient,omitzero"`
+	// Signers is the number of addresses of nodes that the proxy has. It is 0 if that is unknown,
+	// or if they belong to a load balancer.
+	Signers int `json:"signers,omitempty"`
+	// Keystores has the cluster's keys with which the client signs by itself, by pool.
+	Keystores []KeystoreNote `json:"keystores,omitempty"`
 }
 
 // Nimbus is the name that signer-proxy reports for that validator client.
@@ -76,6 +82,8 @@ type client struct {
 	registered               bool
 	namedRecipient, reported time.Time
 	findings                 shares.ClientFindings
+	// keystores has what was found on each page of the client's keystores.
+	keystores [][]KeystoreNote
 }
 
 func (c *clientTracker) update(p *fsmpb.Pod, change func(*client)) {
@@ -136,6 +144,8 @@ func (c *client) note(now time.Time, poolHasBuilders bool) (n ClientNote) {
 	}
 	if stillReports {
 		n.SettingsError = c.findings.SettingsError
+		n.Signers = c.findings.Signers
+		n.Keystores = sumByPool(slices.Concat(c.keystores...))
 	}
 	n.GloasEpoch = c.findings.GloasEpoch
 	n.HezeEpoch = c.findings.HezeEpoch
@@ -151,17 +161,17 @@ func (c *clientTracker) notes(view *fsm.View, now time.Time) (notes []ClientNote
 	for id, known := range c.pods {
 		pool, serves := shares.PoolOfPod(view, &fsmpb.Pod{Namespace: id[0], Name: id[1], Uid: id[2]})
 		n := known.note(now, fsm.BiddingOf(view.Pool(pool)) != nil)
-		if !serves && n.SettingsError == "" {
+		if !serves && n.SettingsError == "" && !known.listsKeystores(now) {
 			delete(c.pods, id)
 			continue
 		}
 		n.Pool = pool
 		if !serves {
-			// A pod that refuses its fee recipient counts as down, and is dropped from its pool
-			// while it still reports.
-			n = ClientNote{SettingsError: n.SettingsError}
+			// A pod that refuses its keys or its fee recipient counts as down, and is dropped from
+			// its pool while it still reports.
+			n = ClientNote{SettingsError: n.SettingsError, Keystores: n.Keystores}
 		}
-		if n == (ClientNote{Pool: pool}) {
+		if reflect.DeepEqual(n, ClientNote{Pool: pool}) {
 			continue
 		}
 		n.Namespace = id[0]
@@ -193,6 +203,8 @@ func limitNotes(notes []ClientNote) []ClientNote {
 			fits(n.Client != "", "client "+n.Client+" "+n.Pool, 1),
 			fits(n.BuildersError != "", "error", maxNotesOfKind),
 			fits(n.SettingsError != "", "settings", maxNotesOfKind),
+			fits(len(n.Keystores) > 0, "keystores", maxNotesOfKind),
+			fits(n.Signers > 0, "signers "+strconv.Itoa(n.Signers), maxNotesOfKind),
 			fits(!n.NamedRecipient.IsZero(), "recipient", maxNotesOfKind),
 			fits(n.ScheduleUnread, "unread", maxNotesOfKind),
 			// Each schedule counts as a separate kind, so that the notes of updated clients cannot

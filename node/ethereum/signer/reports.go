@@ -35,7 +35,9 @@ func (s *Signer) Share(ctx context.Context, r *shares.Report) (shares.Share, err
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	s.clients.recordFindings(time.Now(), r.Pod, r.Client)
+	s.clients.recordKeystores(s.node.View(), r)
 	r.Client = shares.ClientFindings{}
+	r.Keystores = shares.KeystorePage{}
 	var got shareAnswer
 	err := s.retry(ctx, func(ctx context.Context) (err error) {
 		ctx, cancel := s.leader.attemptContext(ctx)

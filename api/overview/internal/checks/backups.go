@@ -11,6 +11,11 @@ var (
 		Alert: generalAlert, Runbook: remedyTable,
 		When: "the last scheduled backup failed",
 	}
+	BackupUnscheduled = &Kind{
+		Code: "backup-unscheduled", Severity: warning, Area: wire.AreaCluster,
+		Alert: generalAlert, Runbook: remedyTable,
+		When: "a member has scheduled backups, and a voter has none",
+	}
 	StateRolledBack = &Kind{
 		Code: "state-rolled-back", Severity: critical, Area: wire.AreaCluster,
 		Alert: generalAlert, Runbook: "volumes-were-rolled-back",
@@ -18,7 +23,7 @@ var (
 	}
 )
 
-var scheduledBackups = Check{Kinds: []*Kind{BackupFailing, StateRolledBack}, Find: backupItems}
+var scheduledBackups = Check{Kinds: []*Kind{BackupFailing, BackupUnscheduled, StateRolledBack}, Find: backupItems}
 
 func backupItems(f *facts.Facts) (items []Item) {
 	b := f.Cluster.Backups
@@ -40,6 +45,35 @@ func backupItems(f *facts.Facts) (items []Item) {
 			Action: "Restore that backup now. " +
 				"The only safe way to start from a copy of a data folder is keysteward cluster recover.",
 			Command: "keysteward restore --stored " + b.Ahead + " --force-older",
+		})
+	}
+	return append(items, unscheduledItems(f)...)
+}
+
+// unscheduledItems names the voters that would make no backups as the leader. The schedule of an
+// unreachable member counts too, because the backups may have ended with that member.
+func unscheduledItems(f *facts.Facts) (items []Item) {
+	var scheduled []string
+	for _, m := range f.Cluster.Members {
+		if f.Reports[m.ID].Backups.Scheduled {
+			scheduled = append(scheduled, m.Name)
+		}
+	}
+	if len(scheduled) == 0 {
+		return nil
+	}
+	for m, r := range f.Reachable() {
+		hasReported := r.ID != ""
+		if !m.Voter || !hasReported || r.Backups.Scheduled {
+			continue
+		}
+		items = append(items, Item{
+			Kind: BackupUnscheduled, Object: m.Name,
+			Title: "No backups are made while " + m.Name + " leads",
+			Text: "Only the leader makes scheduled backups. They are set on " + FirstNames(scheduled) +
+				", but not on " + m.Name + ".",
+			Action: "Restart " + m.Name + " with --backup-every and --backup-to, as on the other members. " +
+				"Use a bucket or a folder that all members can reach.",
 		})
 	}
 	return items

@@ -39,6 +39,7 @@ var table = []*Check{
 	// Keys and their holders.
 	&unconfirmedKeys,
 	&unplacedKeys,
+	&misplacedKeys,
 	&paidAfterRetirement,
 	&retiredKeys,
 	&slashedKeys,
@@ -61,6 +62,8 @@ var table = []*Check{
 	&failedProposals,
 	&outdatedClients,
 	&clientSettings,
+	&clientKeystores,
+	&proxyAddresses,
 
 	// The beacon chain.
 	&beaconNodes,

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -249,7 +250,9 @@ func createKeyFile(path string) error {
 // addShareFlags adds the flags about the pod's share, which is the set of keys that it serves.
 func (f *signerProxyFlags) addShareFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.share.Pool, "pool", "", "shared pool to join")
+	flags.Var(onePool{&f.share.Pool}, "pool", "shared pool to join; a proxy serves one pool")
+	flags.BoolVar(&f.share.LoadBalanced, "load-balanced", false,
+		"--signer is a load balancer in front of all nodes, so keysteward status need not warn of too few addresses")
 	flags.StringVar(&f.share.Node, "node", "",
 		"name of the machine on which the pod runs; pods that serve the same key are chosen from different "+
 			"machines (default: from the pod's token)")
@@ -278,6 +281,22 @@ func (f *signerProxyFlags) addShareFlags(cmd *cobra.Command) {
 	for _, name := range []string{"pool", "leave", "operations"} {
 		kit.WithoutVariable(cmd, name)
 	}
+}
+
+// onePool is the value of --pool. It refuses a second pool, which would silently replace the first
+// and leave its keys without a client.
+type onePool struct{ name *string }
+
+func (p onePool) String() string { return *p.name }
+
+func (onePool) Type() string { return "string" }
+
+func (p onePool) Set(name string) error {
+	if strings.Contains(name, ",") || (*p.name != "" && *p.name != name) {
+		return errors.New("a proxy serves only one pool: run one for each pool, with its own --listen and --pod")
+	}
+	*p.name = name
+	return nil
 }
 
 // localURL returns the URL at which programs on the same machine reach the proxy.

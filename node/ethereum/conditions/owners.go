@@ -1,0 +1,40 @@
+package conditions
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// Owners has the named pools by their withdrawal address. The default pool has no fee recipient,
+// and is left out.
+type Owners map[string][]*fsmpb.Pool
+
+// OwnersOf returns the pools of a state.
+func OwnersOf(view *fsm.View) Owners {
+	owners := make(Owners)
+	for p := range view.Pools() {
+		address := string(p.GetSettings().GetWithdrawalAddress())
+		owners[address] = append(owners[address], p)
+	}
+	return owners
+}
+
+// AreSeveral reports whether a key can be in the pool of another owner at all.
+func (o Owners) AreSeveral() bool { return len(o) > 1 }
+
+// RightPool returns the pool in which a validator with the withdrawal address belongs, if its fees
+// would go to another recipient in the present pool. Otherwise it returns nil. An address that no
+// pool has, as with Rocket Pool's validators, fits every pool.
+func (o Owners) RightPool(present *fsmpb.Pool, address []byte) *fsmpb.Pool {
+	paysAlike := func(p *fsmpb.Pool) bool {
+		return bytes.Equal(p.GetSettings().GetFeeRecipient(), present.GetSettings().GetFeeRecipient())
+	}
+	pools := o[string(address)]
+	if present == nil || len(address) == 0 || len(pools) == 0 || slices.ContainsFunc(pools, paysAlike) {
+		return nil
+	}
+	return pools[0]
+}
