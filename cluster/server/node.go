@@ -54,7 +54,7 @@ func (o *nodeOptions) bind(f *pflag.FlagSet) {
 	f.IntVar(&o.snapshotsKept, "snapshots-kept", node.DefaultSnapshotsKept, "number of snapshots to keep in --data-dir")
 	f.Uint32Var(&o.maxFeatureLevel, "max-feature-level", 0,
 		"highest feature level to which this node raises the cluster, so that an upgrade can be rolled back; "+
-			"at least 13; set it on all members (0: no limit)")
+			"at least 14; set it on all members (0: no limit)")
 }
 
 func (o *nodeOptions) checkMaxFeatureLevel() error {

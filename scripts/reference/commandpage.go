@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -10,33 +11,52 @@ import (
 const commandsIntroduction = `<!-- Written by make generate from the commands' help: change it there. -->
 # Commands
 
-Each command's ` + "`--help`" + ` has its details and flags. [Command line](command-line.md) has what all of them share.
+Each command's ` + "`--help`" + ` has its details, flags and examples.
+[Command line](command-line.md) has what all of them share.
 `
 
-// commandPage returns the page of all commands in GitHub Flavored Markdown, with a section for each
-// subcommand of root.
-func commandPage(root *cobra.Command) string {
-	root.InitDefaultCompletionCmd()
-	var page strings.Builder
-	page.WriteString(commandsIntroduction)
-	for _, cmd := range listedSubcommands(root) {
-		fmt.Fprintf(&page, "\n## %s\n", cmd.Name())
-		describeCommand(&page, cmd)
-	}
-	return page.String()
+// hasUniformSubcommands reports whether the summaries of a command's subcommands repeat each other,
+// so that their names are enough: shells, kinds of objects, or the verbs of one part of a cloud.
+func hasUniformSubcommands(cmd *cobra.Command) bool {
+	isCloudPart := cmd.Parent().Name() == "clouds" && cmd.HasAvailableSubCommands()
+	return isCloudPart || slices.Contains([]string{"completion", "describe", "get"}, shortPath(cmd))
 }
 
-// describeCommand writes the usage, summary and examples of a command and of all commands below it.
+// shortPath returns the words of a command without the program's name.
+func shortPath(cmd *cobra.Command) string {
+	return strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
+}
+
+// commandPage returns the page of all commands in GitHub Flavored Markdown: a list of the single
+// commands, and then a section for each group.
+func commandPage(root *cobra.Command) string {
+	root.InitDefaultCompletionCmd()
+	var singles, groups strings.Builder
+	for _, cmd := range listedSubcommands(root) {
+		if !cmd.HasAvailableSubCommands() || hasUniformSubcommands(cmd) {
+			describeCommand(&singles, cmd)
+			continue
+		}
+		fmt.Fprintf(&groups, "\n## %s\n\n", cmd.Name())
+		describeCommand(&groups, cmd)
+	}
+	return commandsIntroduction + "\n" + singles.String() + groups.String()
+}
+
+// describeCommand writes the summary of a command and of all commands below it.
 func describeCommand(page *strings.Builder, cmd *cobra.Command) {
-	fmt.Fprintf(page, "\n`%s %s`: %s.\n", cmd.Parent().CommandPath(), cmd.Use, escapeMarkdown(cmd.Short))
-	if cmd.Example != "" {
-		page.WriteString("\n")
+	fmt.Fprintf(page, "- `%s`: %s", shortPath(cmd), escapeMarkdown(cmd.Short))
+	children := listedSubcommands(cmd)
+	if hasUniformSubcommands(cmd) {
+		names := make([]string, len(children))
+		for i, child := range children {
+			names[i] = "`" + child.Name() + "`"
+		}
+		fmt.Fprintf(page, ": %s.\n", strings.Join(names, ", "))
+		return
 	}
-	// The help indents an example by two spaces, and a block in Markdown needs four.
-	for line := range strings.Lines(cmd.Example) {
-		fmt.Fprintln(page, strings.TrimRight("  "+line, " \n"))
-	}
-	for _, child := range listedSubcommands(cmd) {
+	page.WriteString(".\n")
+	for _, child := range children {
 		describeCommand(page, child)
 	}
 }

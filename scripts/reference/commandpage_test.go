@@ -20,12 +20,7 @@ func TestCommandPageHasNestedCommandsAndNoHiddenOnes(t *testing.T) {
 	run := func(*cobra.Command, []string) {}
 	keys := &cobra.Command{Use: "keys", Short: "Manage keys"}
 	keys.AddCommand(
-		&cobra.Command{
-			Use:     "show KEY",
-			Short:   "Show <one> key",
-			Example: "  tool keys show a\n  tool keys show b",
-			Run:     run,
-		},
+		&cobra.Command{Use: "show KEY", Short: "Show <one> key", Run: run},
 		&cobra.Command{Use: "former", Hidden: true, Run: run},
 	)
 	root := &cobra.Command{Use: "tool"}
@@ -33,7 +28,7 @@ func TestCommandPageHasNestedCommandsAndNoHiddenOnes(t *testing.T) {
 
 	page := commandPage(root)
 
-	require.Contains(t, page, "\n## keys\n\n`tool keys`: Manage keys.\n\n"+
-		"`tool keys show KEY`: Show \\<one\\> key.\n\n    tool keys show a\n    tool keys show b\n")
+	require.Contains(t, page, "\n## keys\n\n- `keys`: Manage keys.\n- `keys show`: Show \\<one\\> key.\n")
+	require.Contains(t, page, ": `bash`, `fish`, `powershell`, `zsh`.\n")
 	require.NotContains(t, page, "former")
 }

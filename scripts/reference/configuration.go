@@ -6,16 +6,15 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/keysteward/keysteward/client/cli"
 	"github.com/keysteward/keysteward/cluster/server"
 )
 
 const introduction = `<!-- Written by make generate from the flags in cluster/server: change them there. -->
 # Configuration
 
-A member of the cluster is configured by flags of ` + "`keysteward server`" + ` or by environment variables. A flag
-takes precedence over its variable, and the variable over the default. Flags that take several values take them
-separated by commas. Other commands name their variables in the same way.
+These are the flags of ` + "`keysteward server`" + `. Each has an environment variable, such as
+` + "`KEYSTEWARD_DATA_DIR` for `--data-dir`" + `, over which the flag takes precedence. Separate several values
+by commas.
 `
 
 // configuration returns the page of the server's flags in GitHub Flavored Markdown.
@@ -23,12 +22,10 @@ func configuration(groups []server.FlagGroup) string {
 	var page strings.Builder
 	page.WriteString(introduction)
 	for _, group := range groups {
-		fmt.Fprintf(&page,
-			"\n## %s\n\n| Flag | Environment variable | Default | Description |\n| --- | --- | --- | --- |\n",
+		fmt.Fprintf(&page, "\n## %s\n\n| Flag | Default | Description |\n| --- | --- | --- |\n",
 			escapeMarkdown(group.Subject))
 		group.Flags.VisitAll(func(f *pflag.Flag) {
-			fmt.Fprintf(&page, "| `--%s` | `%s` | %s | %s |\n",
-				f.Name, cli.EnvName(f.Name), defaultOf(f), escapeMarkdown(f.Usage))
+			fmt.Fprintf(&page, "| `--%s` | %s | %s |\n", f.Name, defaultOf(f), escapeMarkdown(f.Usage))
 		})
 	}
 	return page.String()

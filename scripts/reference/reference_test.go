@@ -22,8 +22,8 @@ func TestConfigurationShowsTextsAsTheyAre(t *testing.T) {
 	page := configuration([]server.FlagGroup{{Subject: "Some | thing", Flags: flags}})
 	require.Contains(t, page, "\n## Some \\| thing\n")
 	require.Contains(t, page,
-		"| `--z-first` | `KEYSTEWARD_Z_FIRST` | `on` | one of \\<on\\>\\|off, \\`quoted\\`, a\\_b, 5\\*5 |\n"+
-			"| `--a-second` | `KEYSTEWARD_A_SECOND` |  | such as http\\://HOST:PORT (default: none) |\n")
+		"| `--z-first` | `on` | one of \\<on\\>\\|off, \\`quoted\\`, a\\_b, 5\\*5 |\n"+
+			"| `--a-second` |  | such as http\\://HOST:PORT (default: none) |\n")
 }
 
 func TestEachFlagOfTheServerIsInOneGroup(t *testing.T) {
