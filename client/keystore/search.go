@@ -80,7 +80,7 @@ type Inventory struct {
 // again.
 //
 // The function progress receives the number of files that were read, and may be nil. The supported
-// layouts and the limits are in docs/validators/moving-validators.md.
+// layouts and the main limits are in docs/validators/moving-validators.md.
 func Find(ctx context.Context, path string, progress func(done, total int)) (Inventory, error) {
 	if progress == nil {
 		progress = func(int, int) {}

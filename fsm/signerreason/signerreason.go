@@ -98,8 +98,7 @@ var all = []Reason{
 		"a conflicting message before the key moved in. Expected in the epoch of the move. " +
 		"If it lasts, the pod's beacon node lags, or " +
 		"[the chain does not justify](../validators/validators.md#when-the-chain-does-not-justify)"},
-	{HistoryUnknown, Final, "another validator may have signed with the key. Only a cluster at an " +
-		"old [feature level](upgrades.md#feature-levels) gives this reason"},
+	{HistoryUnknown, Final, "only in old audit records: the signer gives `low-watermark` in its place"},
 	{Paused, Final, "signing is [paused](../validators/duties.md#pause-signing) " +
 		"for the key, its pod or its pool"},
 	{LostRace, Final, "another pod of its shared pool was first with a different message. " +

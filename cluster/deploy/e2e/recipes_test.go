@@ -82,7 +82,7 @@ func (r *manualReader) loseEverything(t *testing.T, b *beacon) {
 		"keysteward init")
 	r.refreshMounts(t, validators)
 	require.Zero(t, b.attested(lost+1), "nothing is signed before the restore")
-	for _, command := range r.recipe(t, "operate/restores.md", "Everything is lost") {
+	for _, command := range r.recipe(t, "operate/restores.md", "Restore a backup") {
 		// The reader has no terminal on which to confirm.
 		r.mustRun(t, strings.ReplaceAll(command, "NAME", backup+" --yes"))
 	}

@@ -18,10 +18,7 @@ import (
 	"github.com/keysteward/keysteward/cluster/local"
 )
 
-const (
-	moveByBackup     = "Move by backup"
-	everythingIsLost = "Everything is lost"
-)
+const moveByBackup = "Move by backup"
 
 // TestRestoreOnNewMachinesStopsTheOldCluster follows the manual, and then starts the old
 // machines again. The requests that they refuse are served before the move, and by the new cluster
@@ -65,7 +62,7 @@ func TestRestoreOnNewMachinesStopsTheOldCluster(t *testing.T) {
 
 	m.mustRun(newMachines, allocateKeystore+"after")
 	m.orderKeys(newMachines, 2)
-	m.mustRun(newMachines, m.book.take(t, everythingIsLost, "keysteward deposits resume"))
+	m.mustRun(newMachines, m.book.take(t, backupAndRestore, "keysteward deposits resume"))
 	m.await(newMachines, "keysteward keys list --state shared -o name", "0x", 2)
 	require.EqualValues(t, 4, m.payments())
 	requireDepositedOnce(t, m.nodes.Chain(), strings.Fields(m.mustRun(newMachines, "keysteward keys list -o name")))
@@ -109,7 +106,7 @@ func (m *machines) confirmMove() {
 		"keysteward restore status", "keysteward tokens confirm --all", "keysteward assignments",
 		"keysteward restore confirm",
 	} {
-		m.mustRun(newMachines, m.book.take(m.t, everythingIsLost, command))
+		m.mustRun(newMachines, m.book.take(m.t, backupAndRestore, command))
 	}
 }
 

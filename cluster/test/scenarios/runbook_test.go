@@ -141,16 +141,25 @@ func (d *runbookTest) backupAndRestore(t *testing.T) {
 	d.allocate(t, "after", 1)
 	_, discarded, _ := strings.Cut(d.verifyAuditFiles(t), "head: ")
 
-	out, err = d.book.run(t, d.launcher, backupAndRestore, "keysteward restore keysteward.backup --force-older")
+	out, err = d.restoreFile(t, "--force-older")
 	require.Error(t, err, "no terminal for the confirmation")
 	require.Contains(t, out, "--yes")
-	d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward restore keysteward.backup --force-older",
-		"--force-older", "--force-older --yes")
+	out, err = d.restoreFile(t, "--force-older --yes")
+	require.NoError(t, err, out)
 	d.confirmRestore(t)
 	require.Regexp(t, `may still sign: pod \S+/after `,
 		d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward restore status"))
 	d.allocate(t, "before", 2)
 	require.Contains(t, d.verifyAuditFiles(t, "--head", strings.TrimSpace(discarded)), "note: restore 1, by admin")
+}
+
+// restoreFile runs the manual's restore with a file in place of a scheduled backup. The test on
+// Kubernetes lists and restores a scheduled one.
+func (d *runbookTest) restoreFile(t *testing.T, flags string) (string, error) {
+	t.Helper()
+	d.book.take(t, backupAndRestore, "keysteward backup list")
+	return d.book.run(t, d.launcher, backupAndRestore, "keysteward restore --stored",
+		"--stored NAME", "keysteward.backup "+flags)
 }
 
 // verifyAuditFiles waits until the file of each node is complete and verifies. Files outlive data
@@ -182,15 +191,9 @@ func (d *runbookTest) confirmRestore(t *testing.T) {
 			return err == nil && out != before
 		}, 2*patience, time.Second, "%s", latest(&out))
 	}
-	out = d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward tokens list")
-	id := ""
-	for line := range strings.Lines(out) {
-		if fields := strings.Fields(line); len(fields) > 1 && fields[1] == "bob" {
-			id = fields[0]
-		}
-	}
-	require.NotEmpty(t, id, out)
-	d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward tokens confirm ID…", "ID…", id)
+	require.Contains(t, d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward tokens list"), "bob")
+	d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward tokens confirm --all")
+	d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward assignments")
 	d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward restore confirm --validators-stopped")
 	d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward keys confirm-stopped --all-adopted")
 	require.Contains(t, d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward restore status"),
@@ -261,8 +264,9 @@ func (d *runbookTest) restoreIntoNewCluster(t *testing.T) {
 	}
 	d.startInitialMembers(t)
 	fresh := d.awaitVoters(t, initialMembers)
-	d.book.mustRun(t, d.launcher, backupAndRestore,
-		"keysteward restore keysteward.backup", "keysteward.backup", "keysteward.backup --yes")
+	d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward cluster status")
+	out, err := d.restoreFile(t, "--yes")
+	require.NoError(t, err, out)
 	require.NotEqual(t, fresh.ClusterID, d.awaitVoters(t, initialMembers).ClusterID)
 }
 
@@ -280,13 +284,12 @@ func (d *runbookTest) restoreIntoAnotherCluster(t *testing.T) {
 	out, err := d.keysteward(t, "init", "--yes", "--mnemonic-out", d.MnemonicFile())
 	require.NoError(t, err, out)
 	d.allocate(t, "others", 1)
-	out, err = d.book.run(t, d.launcher, backupAndRestore, "keysteward restore keysteward.backup",
-		"keysteward.backup", "keysteward.backup --yes")
+	out, err = d.restoreFile(t, "--yes")
 	require.Error(t, err, out)
 	require.Contains(t, out, "--replace-cluster")
 	require.Contains(t, out, other)
-	d.book.mustRun(t, d.launcher, backupAndRestore,
-		"keysteward restore keysteward.backup --replace-cluster ID", "ID", other+" --yes")
+	out, err = d.restoreFile(t, "--yes --replace-cluster "+other)
+	require.NoError(t, err, out)
 	require.Equal(t, was, d.awaitVoters(t, initialMembers).ClusterID)
 	d.confirmRestore(t)
 	d.allocate(t, "before", 2)

@@ -16,7 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// limits bounds a search. The standard values are documented in
+// limits bounds a search. The main standard values are documented in
 // docs/validators/moving-validators.md. Tests use smaller ones.
 type limits struct {
 	// files bounds the number of files and folders, including those in archives.
