@@ -541,7 +541,10 @@ func TestVariablesOfKubernetesAndOfAllCommandsAreKnown(t *testing.T) { //nolint:
 	maps.Copy(texts, messages(t))
 	for _, text := range texts {
 		for _, name := range variable.FindAllString(text, -1) {
-			t.Setenv(name, "")
+			// For a server, this variable of signer-proxy is a mistake for KEYSTEWARD_SIGNER_ADDR.
+			if name != "KEYSTEWARD_SIGNER" {
+				t.Setenv(name, "")
+			}
 		}
 	}
 	require.Empty(t, logOfFailedStart(t))

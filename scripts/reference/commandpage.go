@@ -50,7 +50,7 @@ func describeCommand(page *strings.Builder, cmd *cobra.Command) {
 	if hasUniformSubcommands(cmd) {
 		names := make([]string, len(children))
 		for i, child := range children {
-			names[i] = "`" + child.Name() + "`"
+			names[i] = child.Name()
 		}
 		fmt.Fprintf(page, ": %s.\n", strings.Join(names, ", "))
 		return

@@ -29,6 +29,6 @@ func TestCommandPageHasNestedCommandsAndNoHiddenOnes(t *testing.T) {
 	page := commandPage(root)
 
 	require.Contains(t, page, "\n## keys\n\n- `keys`: Manage keys.\n- `keys show`: Show \\<one\\> key.\n")
-	require.Contains(t, page, ": `bash`, `fish`, `powershell`, `zsh`.\n")
+	require.Contains(t, page, ": bash, fish, powershell, zsh.\n")
 	require.NotContains(t, page, "former")
 }

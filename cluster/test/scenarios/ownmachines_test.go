@@ -236,7 +236,8 @@ type siteProxy struct {
 func (s *site) installProxy(pod string) *siteProxy {
 	s.t.Helper()
 	listen := porttest.Reserve(s.t).String()
-	p := &siteProxy{site: s, client: startKeymanager(s.t), signer: duties.New([]string{"http://" + listen}, "", "", nil)}
+	p := &siteProxy{site: s, client: startKeymanager(s.t)}
+	p.signer = duties.New([]string{"http://" + listen}, "", "", nil)
 	s.t.Cleanup(p.signer.Close)
 	there := strings.NewReplacer("client-1", pod, "/etc/keysteward", s.etc(pod),
 		"127.0.0.1:9010", listen, "http://127.0.0.1:5062", p.client.URL)
