@@ -65,6 +65,7 @@ var onRecord = map[protoreflect.Name]string{
 
 	"assign_p_q_keys":      "",
 	"import_p_q_key":       "",
+	"observe_izar":         "",
 	"store_p_q_trees":      "",
 	"issue_p_q_requests":   "",
 	"observe_p_q_requests": "a leader's view of the chain; only what the finalized state has is recorded",
@@ -269,6 +270,7 @@ func TestAuditRecordsContainNoSecret(t *testing.T) {
 		}
 		r.do(body.Interface())
 	}
+	r.ok(&fsmpb.ObserveIzar{}) // The fork would end deposits.
 	require.GreaterOrEqual(t, marked, 4, "the keyring, the seed, an imported key, a transaction")
 	require.NotNil(t, r.View().Secret(SecretSeed), "accepted with its mark")
 	require.NotNil(t, r.View().Secret(SecretKeyring), "accepted with its mark")

@@ -29,7 +29,7 @@ var partialCopies = map[string]string{
 	"endRestoreQuarantine: Proof": "Second Check ActiveEpoch RanElsewhere",
 	"keepAccounts: Account":       "Stop ResumedNonce GivenUp UnknownForks",
 	"knownOrNew: PQKey": "Account Sealed Trees Requested Replaced " +
-		"ExportId ErasureSteps ErasedInRestore Left StayedAway",
+		"LeafBase Holder Grant ExportId ErasureSteps ErasedInRestore Left StayedAway",
 	"nameOnly: Pod":        "Uid",
 	"openAccount: Account": "Stop ResumedNonce GivenUp UnknownForks",
 	"recordProof: Proof":   "Check ActiveEpoch RanElsewhere",

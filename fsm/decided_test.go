@@ -108,6 +108,7 @@ func randomLogs(t *testing.T) (logs [][]taken) {
 			play(t, FeatureLevel, 1, splitIncident(uint64(seed))).r.log,
 			play(t, FeatureLevel, 1, erasureIncident(uint64(seed))).r.log,
 			playPQ(t, uint64(seed)).r.log,
+			playLeaves(t, uint64(seed)).r.log,
 			rapid.Custom(anyStakeChanges).Example(seed).log,
 			rapid.Custom(anyPools).Example(seed).log,
 			rapid.Custom(anyCloudSequence).Example(seed).taken)

@@ -276,6 +276,7 @@ func copyMeta(m *fsmpb.Meta) *fsmpb.Meta {
 		LiftedSuspensions:     m.GetLiftedSuspensions(),
 		HighestJustified:      m.GetHighestJustified(),
 		FormerJustified:       m.GetFormerJustified(),
+		Izar:                  m.GetIzar(),
 		GraveChanges:          m.GetGraveChanges(),
 		LastWithdrawal:        m.GetLastWithdrawal(),
 	}

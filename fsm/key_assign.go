@@ -127,6 +127,15 @@ func (w keyTxn) assignKeys() {
 	}
 }
 
+// replanAllDeposits is for a change of what any pool may pay for.
+func (w keyTxn) replanAllDeposits() {
+	w.dropExcessDeposits(0)
+	for p := range rowsFrom(w.txn, tablePools, nil) {
+		w.markPoolChanged(p.GetId())
+	}
+	w.assignKeys()
+}
+
 // dropExcessDeposits drops planned deposits, newest first, until the pool is within its limit.
 func (w keyTxn) dropExcessDeposits(pool uint32) {
 	if remainingDeposits(w.txn, pool) >= 0 {

@@ -186,6 +186,6 @@ func TestRequestedKeyOfTheSeedLeavesBeforeAnErasure(t *testing.T) {
 	r.exportAs("e", key)
 	r.requireErasureRefused("pq-seed-unexported", erasureOf(key, "e"))
 	r.exportWithSeeds("e", key)
-	require.Equal(t, []uint32{0, proofLeaves - 1}, leavesOf(r.View().PQKeyOf(key)))
+	require.Equal(t, []uint32{0, firstDutyLeaf + leavesPerSlot - 1}, leavesOf(r.View().PQKeyOf(key)))
 	r.ok(erasureOf(key, "e"))
 }

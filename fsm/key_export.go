@@ -16,9 +16,6 @@ func (w keyTxn) exportKeys(c *fsmpb.ExportKeys) Result {
 			return Result{Refusal: refusal}
 		}
 	}
-	if refusal := w.pq().refuseExportedLeaves(c); refusal != nil {
-		return Result{Refusal: refusal}
-	}
 	retired := newRetirement()
 	for _, pubkey := range c.GetPubkeys() {
 		w.pq().markExported(pubkey, c)

@@ -29,7 +29,7 @@ type Spares struct {
 }
 
 func (v *View) wantedSpares(pool uint32) int {
-	if pool != 0 {
+	if pool != 0 || v.IsAfterIzar() {
 		return 0
 	}
 	return int(v.DepositStatus().GetSpareKeys())
@@ -59,7 +59,7 @@ func (w keyTxn) setSpareKeys(c *fsmpb.SetSpareKeys) Result {
 // there are too many spare keys, it drops unsigned deposits. It must run after
 // [keyTxn.fillRequests], so that requests are served first.
 func (w keyTxn) planSpareKeys() {
-	wanted := int(w.deposits().depositStatus().GetSpareKeys())
+	wanted := w.view().wantedSpares(0)
 	have, planned := unreservedDeposits(w.txn, 0)
 	if wanted > 0 {
 		have += countFree(w.txn, 0, wanted-have) + unclaimedDueKeys(w.txn, w.meta, 0, wanted)
@@ -105,7 +105,7 @@ func countFree(txn *memdb.Txn, pool uint32, limit int) int {
 func (v *View) Spares() Spares {
 	signed, planned := unreservedDeposits(v.txn, 0)
 	return Spares{
-		Wanted: int(v.DepositStatus().GetSpareKeys()), Free: countFree(v.txn, 0, math.MaxInt),
+		Wanted: v.wantedSpares(0), Free: countFree(v.txn, 0, math.MaxInt),
 		OnTheirWay: signed, Planned: len(planned),
 	}
 }
@@ -113,7 +113,7 @@ func (v *View) Spares() Spares {
 // SpareShortfall returns how many keys must be generated as spare keys, in addition to
 // [View.Shortfall].
 func (v *View) SpareShortfall() int {
-	wanted := int(v.DepositStatus().GetSpareKeys())
+	wanted := v.wantedSpares(0)
 	if wanted == 0 {
 		return 0
 	}

@@ -32,11 +32,13 @@ func (w pqTxn) observeIzar(c *fsmpb.ObserveIzar) Result {
 		return Result{}
 	}
 	w.meta.Izar = c.GetIzar()
+	mustInsert(w.txn, tableMeta, copyMeta(w.meta)) // The limits of pools read the stored row.
 	if w.isAfterIzar() {
 		w.record(auditaction.IzarBegin, "", fmt.Sprintf("epoch %d", c.GetIzar().GetEpoch()))
 	} else {
 		w.record(auditaction.IzarRevoke, "", "")
 	}
+	w.keys().replanAllDeposits()
 	return Result{}
 }
 

@@ -16,7 +16,7 @@ import (
 //
 //	first leaf = base + 16 × slot
 //
-// A client signs at most about four messages in a slot, so it falls further behind that line with
+// A client signs at most four messages in a slot, so it falls further behind that line with
 // every slot. The next holder, who gets the key only after a proof that this one has stopped,
 // therefore begins above all that it has used. That holds even if a restore has forgotten every
 // disclosure, provided that the slots were right. The API compares clocks for that reason.
@@ -24,7 +24,9 @@ import (
 // These invariants hold:
 //
 //   - A disclosure marks all leaves up to the end of its slot as used, and a pod gets no leaf that
-//     is marked. So two disclosures never share a slot, whatever the clocks say.
+//     is marked. So two disclosures never share a slot.
+//   - Nor does a pod get a leaf that the last one can have reached, by the cluster time since. So
+//     even if all clocks are wrong, only a restore that forgets a disclosure can repeat a leaf.
 //   - The base clears the history with which the key was imported. It does not depend on the time
 //     of the import, so importing the same files into another cluster gives the same line.
 
@@ -32,6 +34,8 @@ const (
 	// firstDutyLeaf is the default base. ERC-8570 keeps the leaves below it for other messages.
 	firstDutyLeaf = 1 << 15
 	leavesPerSlot = 16
+	// maxSignedPerSlot is far above what a client needs, which is about one leaf in an epoch.
+	maxSignedPerSlot = 4
 	// leavesPerEpoch is the size of an epoch's group in ERC-8570, which no client follows yet.
 	leavesPerEpoch = 16
 	// maxLeafWait is how many slots a key's used leaves can be ahead without a wrong clock.
@@ -56,13 +60,29 @@ func usedEnd(k *fsmpb.PQKey) uint64 {
 	return 0
 }
 
-// firstUnusedSlot returns the first slot in which a pod can get the key.
-func firstUnusedSlot(k *fsmpb.PQKey) uint64 {
-	return (usedEnd(k) - min(usedEnd(k), leafBase(k)) + leavesPerSlot - 1) / leavesPerSlot
+// slotAbove returns the first slot whose leaves are not below end.
+func slotAbove(k *fsmpb.PQKey, end uint64) uint64 {
+	return (end - min(end, leafBase(k)) + leavesPerSlot - 1) / leavesPerSlot
 }
 
-func isAheadOf(k *fsmpb.PQKey, slot uint64) bool {
-	return firstUnusedSlot(k) > min(slot, maxLeafSlot)+maxLeafWait
+// firstUnusedSlot returns the first slot whose leaves no holder can have used by now.
+func firstUnusedSlot(m *fsmpb.Meta, k *fsmpb.PQKey) uint64 {
+	end := usedEnd(k)
+	if g := k.GetGrant(); g != nil {
+		elapsedMs := uint64(max(0, clusterTimeOf(m)-g.GetClusterTimeMs())) //nolint:gosec // not negative
+		// The time can begin and end within a slot.
+		slots := min(elapsedMs/max(1, g.GetSlotMs()), maxLeafSlot) + 2
+		end = max(end, g.GetFirstLeaf()+maxSignedPerSlot*slots)
+	}
+	return slotAbove(k, end)
+}
+
+func clusterTimeOf(m *fsmpb.Meta) int64 {
+	return int64(m.GetClusterTimeMs()) //nolint:gosec // far below the limit
+}
+
+func isFarAhead(unusedSlot, present uint64) bool {
+	return unusedSlot > min(present, maxLeafSlot)+maxLeafWait
 }
 
 // PQKeyEnd returns the first slot in which no pod can get the key, because its leaves or the slots
@@ -74,7 +94,7 @@ func PQKeyEnd(k *fsmpb.PQKey) uint64 {
 // raiseBase lets the key's line clear its used leaves. A key that returns from an export keeps its
 // base if the line has stayed ahead of its history, or each export would double that base.
 func raiseBase(k *fsmpb.PQKey, isKnown bool, slot uint64) {
-	if usedEnd(k) > leafBase(k) && (!isKnown || isAheadOf(k, slot)) {
+	if usedEnd(k) > leafBase(k) && (!isKnown || isFarAhead(slotAbove(k, usedEnd(k)), slot)) {
 		k.LeafBase = usedEnd(k)
 	}
 }
@@ -104,13 +124,15 @@ func (v *View) PQKeysForPod(validator *fsmpb.Key) []*fsmpb.PQKey {
 // RefusePQKeystore returns why no pod can get a key in the near future, or nil. The pod starts
 // without that key, so that its other validators run.
 func (v *View) RefusePQKeystore(k *fsmpb.PQKey, slot uint64) *Refusal {
-	switch name := hexName(k.GetPubkey()); {
+	switch name, unused := hexName(k.GetPubkey()), firstUnusedSlot(v.Meta(), k); {
 	case v.MayLackLeaves(k):
 		return refusePQLeavesUnknown(name)
-	case max(slot, firstUnusedSlot(k)) >= PQKeyEnd(k):
+	case max(slot, unused) >= PQKeyEnd(k):
 		return refusePQKeyEnded(name, PQKeyEnd(k))
-	case isAheadOf(k, slot):
-		return refusePQLeavesAhead(name, firstUnusedSlot(k), slot)
+	case isFarAhead(unused, slot):
+		// The last holder may count on meanwhile.
+		wait := (unused - slot) * leavesPerSlot / (leavesPerSlot - maxSignedPerSlot)
+		return refusePQLeavesAhead(name, slot+wait, slot)
 	}
 	return nil
 }
@@ -120,7 +142,7 @@ func (v *View) RefusePQKeystore(k *fsmpb.PQKey, slot uint64) *Refusal {
 func (v *View) AwaitsLeaves(a *fsmpb.Allocation, slot uint64) bool {
 	return slices.ContainsFunc(a.GetKeys(), func(pubkey []byte) bool {
 		return slices.ContainsFunc(v.PQKeysForPod(v.Key(pubkey)), func(k *fsmpb.PQKey) bool {
-			return firstUnusedSlot(k) > slot && v.RefusePQKeystore(k, slot) == nil
+			return firstUnusedSlot(v.Meta(), k) > slot && v.RefusePQKeystore(k, slot) == nil
 		})
 	})
 }
@@ -149,6 +171,9 @@ func (w pqTxn) discloseKeys(a *fsmpb.Allocation, t *fsmpb.LeafTime) (all []PQDis
 					d.Used = usedBelow(old, t, first)
 					k.UsedLeaves = usedBelow(old, t, first+leavesPerSlot)
 					k.Holder = a.GetPod()
+					k.Grant = &fsmpb.LeafGrant{
+						FirstLeaf: first, ClusterTimeMs: clusterTimeOf(w.meta), SlotMs: t.GetSlotMs(),
+					}
 					given++
 				}
 				all = append(all, d)
@@ -165,28 +190,16 @@ func (w pqTxn) discloseKeys(a *fsmpb.Allocation, t *fsmpb.LeafTime) (all []PQDis
 	return all
 }
 
-// refuseExportedLeaves refuses to export a key whose leaves are far ahead of the clock. Its last
-// holder has then counted on from there, and nobody knows how far.
-func (w pqTxn) refuseExportedLeaves(c *fsmpb.ExportKeys) *Refusal {
-	slot := c.GetLeafTime().GetSlot()
-	for _, parameter := range c.GetPqParameters() {
-		k := w.view().PQKey(parameter)
-		if k != nil && k.GetExportId() != c.GetExportId() && isAheadOf(k, slot) {
-			return refusePQLeavesAhead(hexName(k.GetPubkey()), firstUnusedSlot(k), slot)
-		}
-	}
-	return nil
-}
-
 // leavesForExport returns the history with which a key leaves the cluster. An export does not wait
 // for its slot, because the key's line ends with it.
 func (w pqTxn) leavesForExport(k *fsmpb.PQKey, t *fsmpb.LeafTime) []*fsmpb.LeafRange {
-	wasNeverGiven := firstUnusedSlot(k) == 0 && w.meta.GetRestore() == nil
+	unused := firstUnusedSlot(w.meta, k)
+	wasNeverGiven := unused == 0 && w.meta.GetRestore() == nil
 	switch {
 	case leafCount(k) <= firstDutyLeaf: // No pod can have had it.
 		return k.GetUsedLeaves()
 	case t.GetSlot() >= PQKeyEnd(k) && wasNeverGiven: // The line would use up this pruned key.
 		return usedBelow(k, t, leafBase(k))
 	}
-	return usedBelow(k, t, firstLeafAt(k, max(t.GetSlot(), firstUnusedSlot(k))+1))
+	return usedBelow(k, t, firstLeafAt(k, max(t.GetSlot(), unused)+1))
 }

@@ -17,6 +17,9 @@ func (w restoreTxn) keepPQKeys(old *entryTxn) {
 	for was := range old.view().PQKeys() {
 		k := proto.CloneOf(was)
 		k.Sealed = nil
+		if g := k.GetGrant(); g != nil {
+			g.ClusterTimeMs += clusterTimeOf(w.meta) - clusterTimeOf(old.meta)
+		}
 		if !sameSeed {
 			k.Account = nil
 		}
@@ -43,6 +46,9 @@ func mergePQKeys(saved, discarded *fsmpb.PQKey) *fsmpb.PQKey {
 	k.UsedLeaves = mergeLeaves(saved.GetUsedLeaves(), discarded.GetUsedLeaves())
 	k.LeafBase = max(saved.GetLeafBase(), discarded.GetLeafBase())
 	k.Holder = discarded.GetHolder()
+	if discarded.GetGrant().GetFirstLeaf() >= saved.GetGrant().GetFirstLeaf() {
+		k.Grant = discarded.GetGrant()
+	}
 	k.Requested = saved.GetRequested() || discarded.GetRequested()
 	k.ExportId = cmp.Or(saved.GetExportId(), discarded.GetExportId())
 	k.Left = saved.GetLeft() || discarded.GetLeft()

@@ -33,10 +33,10 @@ type clusterTxn struct{ *entryTxn }
 //   - Entry and exit of a key: adopt, firstDepositCheck, free, retire, retireExported, erase,
 //     detachRetiredKeys and refuseInUse.
 //   - Assignment: assignKeys, and the notes that say when it is due (markKeyChanged,
-//     markPoolChanged, markPoolsWithImports, reassignAfterCommand).
+//     markPoolChanged, markPoolsWithImports, reassignAfterCommand), and replanAllDeposits.
 //   - Requests: allocateKeys, grantIfReady, trimReservations, withdrawRequest,
 //     withdrawKeystoreRequests, leaveRequest, takeFromRequest and dropPlannedDeposit.
-//   - Allocations: resumeHolding, removeFromAllocation and recordRemoval.
+//   - Allocations: resumeHolding, removeFromAllocation, recordRemoval and holderText.
 //   - The keys that pods have lost: countLostKeys, lossesWithoutHolder, countLosses,
 //     takeLostKeysAlong, mergeLostKeys, deleteLostKeys and trackKey.
 //   - The keys that pods had last: endReturnWindows, endPredecessorWaits and upgradeFormerKeys.
@@ -110,6 +110,6 @@ type sealTxn struct{ *entryTxn }
 type tokenTxn struct{ *entryTxn }
 
 // pqTxn has the post-quantum keys and the requests that register them. To restores, it offers
-// putPQKey and makePresent. To keys, it offers markExported, eraseSeeds, discloseKeys and
-// refuseExportedLeaves, and to all subjects the Izar fork (pq_izar.go).
+// putPQKey and makePresent. To keys, it offers markExported, eraseSeeds, discloseKeys,
+// observeIzarKey, markEmpty and endEmptiness. To all, it offers isAfterIzar and refuseAfterIzar.
 type pqTxn struct{ *entryTxn }

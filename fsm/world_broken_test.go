@@ -113,7 +113,7 @@ var secondGuards = map[string]brokenRule{
 
 func brokenBuilds() brokenbuild.Set {
 	set := brokenbuild.Set{}
-	for _, guards := range []map[string]brokenRule{brokenRules, secondGuards, brokenPQRules} {
+	for _, guards := range []map[string]brokenRule{brokenRules, secondGuards, brokenPQRules, brokenLeafRules} {
 		for rule, b := range guards {
 			set[rule] = append(set[rule], brokenbuild.Replace(b.file, b.from, b.to))
 		}

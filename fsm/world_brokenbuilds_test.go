@@ -86,12 +86,16 @@ func TestModelFailsWithAnyRuleSwitchedOff(t *testing.T) {
 			require.Contains(t, failure, "[rapid] failed", "no sequence fails without the rule")
 		})
 	}
-	for rule := range brokenPQRules {
-		t.Run("post-quantum/"+rule, func(t *testing.T) {
-			t.Parallel()
-			failure := tests.Run(t, rule, "-test.run=^TestPQRequestsInAnyHistory$")
-			require.Contains(t, failure, "harm: ", "no history fails without the rule")
-		})
+	for test, rules := range map[string]map[string]brokenRule{
+		"TestPQRequestsInAnyHistory": brokenPQRules, "TestLeavesInAnyHistory": brokenLeafRules,
+	} {
+		for rule := range rules {
+			t.Run("post-quantum/"+rule, func(t *testing.T) {
+				t.Parallel()
+				failure := tests.Run(t, rule, "-test.run=^"+test+"$")
+				require.Contains(t, failure, "harm: ", "no history fails without the rule")
+			})
+		}
 	}
 	for rule := range brokenRules {
 		t.Run(rule, func(t *testing.T) {

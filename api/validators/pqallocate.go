@@ -35,6 +35,7 @@ func (l leafClock) now() *fsmpb.LeafTime {
 	return &fsmpb.LeafTime{
 		Slot: t.Slot, Epoch: t.Slot / t.SlotsPerEpoch,
 		EarliestSlot: min(t.Slot, l.chain.timeAt(firstDisclosure).Slot),
+		SlotMs:       uint64(clockOf(l.chain).Slot.Milliseconds()), //nolint:gosec // positive
 	}
 }
 

@@ -18884,6 +18884,8 @@ type PQKey struct {
 	LeafBase uint64 `protobuf:"varint,14,opt,name=leaf_base,json=leafBase,proto3" json:"leaf_base,omitempty"`
 	// The pod whose latest request for keystores has got this key.
 	Holder *Pod `protobuf:"bytes,15,opt,name=holder,proto3" json:"holder,omitempty"`
+	// The latest disclosure to a pod.
+	Grant *LeafGrant `protobuf:"bytes,16,opt,name=grant,proto3" json:"grant,omitempty"`
 	// The ID of its validator's latest export, if that export has included this key. An import of
 	// this key clears it.
 	ExportId string `protobuf:"bytes,20,opt,name=export_id,json=exportId,proto3" json:"export_id,omitempty"`
@@ -19031,6 +19033,13 @@ func (x *PQKey) GetLeafBase() uint64 {
 func (x *PQKey) GetHolder() *Pod {
 	if x != nil {
 		return x.Holder
+	}
+	return nil
+}
+
+func (x *PQKey) GetGrant() *LeafGrant {
+	if x != nil {
+		return x.Grant
 	}
 	return nil
 }
@@ -20093,6 +20102,7 @@ type LeafTime struct {
 	Epoch uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// No cluster has disclosed a key before this slot.
 	EarliestSlot  uint64 `protobuf:"varint,3,opt,name=earliest_slot,json=earliestSlot,proto3" json:"earliest_slot,omitempty"`
+	SlotMs        uint64 `protobuf:"varint,4,opt,name=slot_ms,json=slotMs,proto3" json:"slot_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -20148,6 +20158,75 @@ func (x *LeafTime) GetEarliestSlot() uint64 {
 	return 0
 }
 
+func (x *LeafTime) GetSlotMs() uint64 {
+	if x != nil {
+		return x.SlotMs
+	}
+	return 0
+}
+
+// LeafGrant says from which leaf a pod counts, and since when.
+type LeafGrant struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	FirstLeaf uint64                 `protobuf:"varint,1,opt,name=first_leaf,json=firstLeaf,proto3" json:"first_leaf,omitempty"`
+	// The cluster time can be negative after a restore, which takes that time from the backup.
+	ClusterTimeMs int64  `protobuf:"varint,2,opt,name=cluster_time_ms,json=clusterTimeMs,proto3" json:"cluster_time_ms,omitempty"`
+	SlotMs        uint64 `protobuf:"varint,3,opt,name=slot_ms,json=slotMs,proto3" json:"slot_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LeafGrant) Reset() {
+	*x = LeafGrant{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[203]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LeafGrant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LeafGrant) ProtoMessage() {}
+
+func (x *LeafGrant) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[203]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LeafGrant.ProtoReflect.Descriptor instead.
+func (*LeafGrant) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{203}
+}
+
+func (x *LeafGrant) GetFirstLeaf() uint64 {
+	if x != nil {
+		return x.FirstLeaf
+	}
+	return 0
+}
+
+func (x *LeafGrant) GetClusterTimeMs() int64 {
+	if x != nil {
+		return x.ClusterTimeMs
+	}
+	return 0
+}
+
+func (x *LeafGrant) GetSlotMs() uint64 {
+	if x != nil {
+		return x.SlotMs
+	}
+	return 0
+}
+
 // ObserveIzar records that the Izar fork has begun. Without the fork, it records that no beacon
 // node has it any more.
 type ObserveIzar struct {
@@ -20159,7 +20238,7 @@ type ObserveIzar struct {
 
 func (x *ObserveIzar) Reset() {
 	*x = ObserveIzar{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[203]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20171,7 +20250,7 @@ func (x *ObserveIzar) String() string {
 func (*ObserveIzar) ProtoMessage() {}
 
 func (x *ObserveIzar) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[203]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20184,7 +20263,7 @@ func (x *ObserveIzar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveIzar.ProtoReflect.Descriptor instead.
 func (*ObserveIzar) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{203}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *ObserveIzar) GetIzar() *Izar {
@@ -20203,7 +20282,7 @@ type Izar struct {
 
 func (x *Izar) Reset() {
 	*x = Izar{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[204]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20215,7 +20294,7 @@ func (x *Izar) String() string {
 func (*Izar) ProtoMessage() {}
 
 func (x *Izar) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[204]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20228,7 +20307,7 @@ func (x *Izar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Izar.ProtoReflect.Descriptor instead.
 func (*Izar) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{204}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *Izar) GetEpoch() uint64 {
@@ -20248,7 +20327,7 @@ type EmptyPod struct {
 
 func (x *EmptyPod) Reset() {
 	*x = EmptyPod{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[205]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20260,7 +20339,7 @@ func (x *EmptyPod) String() string {
 func (*EmptyPod) ProtoMessage() {}
 
 func (x *EmptyPod) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[205]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20273,7 +20352,7 @@ func (x *EmptyPod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EmptyPod.ProtoReflect.Descriptor instead.
 func (*EmptyPod) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{205}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *EmptyPod) GetPod() *Pod {
@@ -20298,7 +20377,7 @@ type AllowExits_Exit struct {
 
 func (x *AllowExits_Exit) Reset() {
 	*x = AllowExits_Exit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[206]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20310,7 +20389,7 @@ func (x *AllowExits_Exit) String() string {
 func (*AllowExits_Exit) ProtoMessage() {}
 
 func (x *AllowExits_Exit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[206]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20368,7 +20447,7 @@ type ObserveActivity_Finding struct {
 
 func (x *ObserveActivity_Finding) Reset() {
 	*x = ObserveActivity_Finding{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[207]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20380,7 +20459,7 @@ func (x *ObserveActivity_Finding) String() string {
 func (*ObserveActivity_Finding) ProtoMessage() {}
 
 func (x *ObserveActivity_Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[207]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22089,7 +22168,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"generation\x12\x1e\n" +
 	"\n" +
 	"references\x18\x04 \x03(\tR\n" +
-	"references\"\xae\x06\n" +
+	"references\"\xe8\x06\n" +
 	"\x05PQKey\x12\"\n" +
 	"\tparameter\x18\x01 \x01(\fB\x04\x80\xb5\x18\x0fR\tparameter\x12\x1c\n" +
 	"\x06pubkey\x18\x02 \x01(\fB\x04\x80\xb5\x18\x0fR\x06pubkey\x12\x1c\n" +
@@ -22109,7 +22188,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\trequested\x18\f \x01(\bB\x04\x80\xb5\x18\x0fR\trequested\x12 \n" +
 	"\breplaced\x18\r \x01(\bB\x04\x80\xb5\x18\x0fR\breplaced\x12!\n" +
 	"\tleaf_base\x18\x0e \x01(\x04B\x04\x80\xb5\x18\x0fR\bleafBase\x124\n" +
-	"\x06holder\x18\x0f \x01(\v2\x16.keysteward.fsm.v1.PodB\x04\x80\xb5\x18\x0fR\x06holder\x12!\n" +
+	"\x06holder\x18\x0f \x01(\v2\x16.keysteward.fsm.v1.PodB\x04\x80\xb5\x18\x0fR\x06holder\x128\n" +
+	"\x05grant\x18\x10 \x01(\v2\x1c.keysteward.fsm.v1.LeafGrantB\x04\x80\xb5\x18\x0fR\x05grant\x12!\n" +
 	"\texport_id\x18\x14 \x01(\tB\x04\x80\xb5\x18\x0fR\bexportId\x12)\n" +
 	"\rerasure_steps\x18\x15 \x01(\rB\x04\x80\xb5\x18\x0fR\ferasureSteps\x120\n" +
 	"\x11erased_in_restore\x18\x16 \x01(\x04B\x04\x80\xb5\x18\x0fR\x0ferasedInRestore\x12\x18\n" +
@@ -22195,11 +22275,17 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
 	"validators\x18\x01 \x03(\v2\x1e.keysteward.fsm.v1.PQValidatorB\x04\x80\xb5\x18\x0fR\n" +
 	"validators\x126\n" +
-	"\x05chain\x18\x02 \x01(\v2\x1a.keysteward.fsm.v1.PQChainB\x04\x80\xb5\x18\x0fR\x05chain\"k\n" +
+	"\x05chain\x18\x02 \x01(\v2\x1a.keysteward.fsm.v1.PQChainB\x04\x80\xb5\x18\x0fR\x05chain\"\x8a\x01\n" +
 	"\bLeafTime\x12\x18\n" +
 	"\x04slot\x18\x01 \x01(\x04B\x04\x80\xb5\x18\x0fR\x04slot\x12\x1a\n" +
 	"\x05epoch\x18\x02 \x01(\x04B\x04\x80\xb5\x18\x0fR\x05epoch\x12)\n" +
-	"\rearliest_slot\x18\x03 \x01(\x04B\x04\x80\xb5\x18\x0fR\fearliestSlot\"@\n" +
+	"\rearliest_slot\x18\x03 \x01(\x04B\x04\x80\xb5\x18\x0fR\fearliestSlot\x12\x1d\n" +
+	"\aslot_ms\x18\x04 \x01(\x04B\x04\x80\xb5\x18\x0fR\x06slotMs\"}\n" +
+	"\tLeafGrant\x12#\n" +
+	"\n" +
+	"first_leaf\x18\x01 \x01(\x04B\x04\x80\xb5\x18\x0fR\tfirstLeaf\x12,\n" +
+	"\x0fcluster_time_ms\x18\x02 \x01(\x03B\x04\x80\xb5\x18\x0fR\rclusterTimeMs\x12\x1d\n" +
+	"\aslot_ms\x18\x03 \x01(\x04B\x04\x80\xb5\x18\x0fR\x06slotMs\"@\n" +
 	"\vObserveIzar\x121\n" +
 	"\x04izar\x18\x01 \x01(\v2\x17.keysteward.fsm.v1.IzarB\x04\x80\xb5\x18\x0fR\x04izar\"\"\n" +
 	"\x04Izar\x12\x1a\n" +
@@ -22304,7 +22390,7 @@ func file_fsm_fsmpb_fsm_proto_rawDescGZIP() []byte {
 }
 
 var file_fsm_fsmpb_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 26)
-var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 219)
+var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 220)
 var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(Side)(0),                             // 0: keysteward.fsm.v1.Side
 	(Payment)(0),                          // 1: keysteward.fsm.v1.Payment
@@ -22535,24 +22621,25 @@ var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(*PQOrder)(nil),                       // 226: keysteward.fsm.v1.PQOrder
 	(*ObservePQRequests)(nil),             // 227: keysteward.fsm.v1.ObservePQRequests
 	(*LeafTime)(nil),                      // 228: keysteward.fsm.v1.LeafTime
-	(*ObserveIzar)(nil),                   // 229: keysteward.fsm.v1.ObserveIzar
-	(*Izar)(nil),                          // 230: keysteward.fsm.v1.Izar
-	(*EmptyPod)(nil),                      // 231: keysteward.fsm.v1.EmptyPod
-	(*AllowExits_Exit)(nil),               // 232: keysteward.fsm.v1.AllowExits.Exit
-	(*ObserveActivity_Finding)(nil),       // 233: keysteward.fsm.v1.ObserveActivity.Finding
-	nil,                                   // 234: keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
-	nil,                                   // 235: keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	nil,                                   // 236: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	nil,                                   // 237: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	nil,                                   // 238: keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
-	nil,                                   // 239: keysteward.fsm.v1.CloudSettings.LabelsEntry
-	nil,                                   // 240: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	nil,                                   // 241: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	nil,                                   // 242: keysteward.fsm.v1.CloudSettings.AnnotationsEntry
-	nil,                                   // 243: keysteward.fsm.v1.Identities.UsersEntry
-	nil,                                   // 244: keysteward.fsm.v1.ClusterQuota.HardEntry
-	(*descriptorpb.FieldOptions)(nil),     // 245: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 246: google.protobuf.EnumValueOptions
+	(*LeafGrant)(nil),                     // 229: keysteward.fsm.v1.LeafGrant
+	(*ObserveIzar)(nil),                   // 230: keysteward.fsm.v1.ObserveIzar
+	(*Izar)(nil),                          // 231: keysteward.fsm.v1.Izar
+	(*EmptyPod)(nil),                      // 232: keysteward.fsm.v1.EmptyPod
+	(*AllowExits_Exit)(nil),               // 233: keysteward.fsm.v1.AllowExits.Exit
+	(*ObserveActivity_Finding)(nil),       // 234: keysteward.fsm.v1.ObserveActivity.Finding
+	nil,                                   // 235: keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
+	nil,                                   // 236: keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	nil,                                   // 237: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	nil,                                   // 238: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	nil,                                   // 239: keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
+	nil,                                   // 240: keysteward.fsm.v1.CloudSettings.LabelsEntry
+	nil,                                   // 241: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	nil,                                   // 242: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	nil,                                   // 243: keysteward.fsm.v1.CloudSettings.AnnotationsEntry
+	nil,                                   // 244: keysteward.fsm.v1.Identities.UsersEntry
+	nil,                                   // 245: keysteward.fsm.v1.ClusterQuota.HardEntry
+	(*descriptorpb.FieldOptions)(nil),     // 246: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 247: google.protobuf.EnumValueOptions
 }
 var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	27,  // 0: keysteward.fsm.v1.Batch.commands:type_name -> keysteward.fsm.v1.Command
@@ -22643,8 +22730,8 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	224, // 85: keysteward.fsm.v1.Command.store_p_q_trees:type_name -> keysteward.fsm.v1.StorePQTrees
 	225, // 86: keysteward.fsm.v1.Command.issue_p_q_requests:type_name -> keysteward.fsm.v1.IssuePQRequests
 	227, // 87: keysteward.fsm.v1.Command.observe_p_q_requests:type_name -> keysteward.fsm.v1.ObservePQRequests
-	229, // 88: keysteward.fsm.v1.Command.observe_izar:type_name -> keysteward.fsm.v1.ObserveIzar
-	232, // 89: keysteward.fsm.v1.AllowExits.exits:type_name -> keysteward.fsm.v1.AllowExits.Exit
+	230, // 88: keysteward.fsm.v1.Command.observe_izar:type_name -> keysteward.fsm.v1.ObserveIzar
+	233, // 89: keysteward.fsm.v1.AllowExits.exits:type_name -> keysteward.fsm.v1.AllowExits.Exit
 	124, // 90: keysteward.fsm.v1.PutPool.settings:type_name -> keysteward.fsm.v1.PoolSettings
 	102, // 91: keysteward.fsm.v1.RegisterOffers.keys:type_name -> keysteward.fsm.v1.FoundKey
 	102, // 92: keysteward.fsm.v1.ObserveOffers.found:type_name -> keysteward.fsm.v1.FoundKey
@@ -22680,8 +22767,8 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	157, // 122: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
 	84,  // 123: keysteward.fsm.v1.ImportKeys.keys:type_name -> keysteward.fsm.v1.ImportedKey
 	148, // 124: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
-	233, // 125: keysteward.fsm.v1.ObserveActivity.active:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
-	233, // 126: keysteward.fsm.v1.ObserveActivity.quiet:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
+	234, // 125: keysteward.fsm.v1.ObserveActivity.active:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
+	234, // 126: keysteward.fsm.v1.ObserveActivity.quiet:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
 	15,  // 127: keysteward.fsm.v1.PauseTarget.scope:type_name -> keysteward.fsm.v1.PauseTarget.Scope
 	87,  // 128: keysteward.fsm.v1.Pause.target:type_name -> keysteward.fsm.v1.PauseTarget
 	16,  // 129: keysteward.fsm.v1.Pause.cause:type_name -> keysteward.fsm.v1.Pause.Cause
@@ -22736,11 +22823,11 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	212, // 178: keysteward.fsm.v1.Record.pq_key:type_name -> keysteward.fsm.v1.PQKey
 	217, // 179: keysteward.fsm.v1.Record.pq_validator:type_name -> keysteward.fsm.v1.PQValidator
 	221, // 180: keysteward.fsm.v1.Record.pq_chain:type_name -> keysteward.fsm.v1.PQChain
-	231, // 181: keysteward.fsm.v1.Record.empty_pod:type_name -> keysteward.fsm.v1.EmptyPod
+	232, // 181: keysteward.fsm.v1.Record.empty_pod:type_name -> keysteward.fsm.v1.EmptyPod
 	138, // 182: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
 	139, // 183: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
 	40,  // 184: keysteward.fsm.v1.Meta.network:type_name -> keysteward.fsm.v1.Network
-	230, // 185: keysteward.fsm.v1.Meta.izar:type_name -> keysteward.fsm.v1.Izar
+	231, // 185: keysteward.fsm.v1.Meta.izar:type_name -> keysteward.fsm.v1.Izar
 	136, // 186: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
 	50,  // 187: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
 	130, // 188: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
@@ -22815,15 +22902,15 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	171, // 257: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
 	177, // 258: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
 	7,   // 259: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	234, // 260: keysteward.fsm.v1.KubernetesCluster.kept_namespaces:type_name -> keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
+	235, // 260: keysteward.fsm.v1.KubernetesCluster.kept_namespaces:type_name -> keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
 	177, // 261: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
 	7,   // 262: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
 	171, // 263: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
-	235, // 264: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	236, // 264: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
 	191, // 265: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	236, // 266: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	237, // 267: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	238, // 268: keysteward.fsm.v1.LogicalCloud.annotations:type_name -> keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
+	237, // 266: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	238, // 267: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	239, // 268: keysteward.fsm.v1.LogicalCloud.annotations:type_name -> keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
 	185, // 269: keysteward.fsm.v1.LogicalCloud.identities:type_name -> keysteward.fsm.v1.Identities
 	8,   // 270: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
 	182, // 271: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
@@ -22834,19 +22921,19 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	195, // 276: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
 	196, // 277: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
 	183, // 278: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
-	239, // 279: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
+	240, // 279: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
 	184, // 280: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
 	191, // 281: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	240, // 282: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	241, // 283: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	242, // 284: keysteward.fsm.v1.CloudSettings.annotations:type_name -> keysteward.fsm.v1.CloudSettings.AnnotationsEntry
+	241, // 282: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	242, // 283: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	243, // 284: keysteward.fsm.v1.CloudSettings.annotations:type_name -> keysteward.fsm.v1.CloudSettings.AnnotationsEntry
 	186, // 285: keysteward.fsm.v1.CloudUser.identity:type_name -> keysteward.fsm.v1.Identity
-	243, // 286: keysteward.fsm.v1.Identities.users:type_name -> keysteward.fsm.v1.Identities.UsersEntry
+	244, // 286: keysteward.fsm.v1.Identities.users:type_name -> keysteward.fsm.v1.Identities.UsersEntry
 	192, // 287: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
 	171, // 288: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
 	171, // 289: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
 	171, // 290: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
-	244, // 291: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
+	245, // 291: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
 	171, // 292: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
 	171, // 293: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
 	171, // 294: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
@@ -22870,36 +22957,37 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	214, // 312: keysteward.fsm.v1.PQKey.used_leaves:type_name -> keysteward.fsm.v1.LeafRange
 	215, // 313: keysteward.fsm.v1.PQKey.trees:type_name -> keysteward.fsm.v1.PQTrees
 	145, // 314: keysteward.fsm.v1.PQKey.holder:type_name -> keysteward.fsm.v1.Pod
-	218, // 315: keysteward.fsm.v1.PQValidator.issued:type_name -> keysteward.fsm.v1.IssuedPQRequest
-	219, // 316: keysteward.fsm.v1.PQValidator.sent:type_name -> keysteward.fsm.v1.SentPQRequest
-	216, // 317: keysteward.fsm.v1.PQValidator.registered:type_name -> keysteward.fsm.v1.PQRequest
-	220, // 318: keysteward.fsm.v1.PQValidator.as_target:type_name -> keysteward.fsm.v1.PQTarget
-	216, // 319: keysteward.fsm.v1.PQValidator.izar_key:type_name -> keysteward.fsm.v1.PQRequest
-	216, // 320: keysteward.fsm.v1.IssuedPQRequest.request:type_name -> keysteward.fsm.v1.PQRequest
-	216, // 321: keysteward.fsm.v1.IssuedPQRequest.in_file:type_name -> keysteward.fsm.v1.PQRequest
-	216, // 322: keysteward.fsm.v1.IssuedPQRequest.replaced:type_name -> keysteward.fsm.v1.PQRequest
-	216, // 323: keysteward.fsm.v1.SentPQRequest.request:type_name -> keysteward.fsm.v1.PQRequest
-	212, // 324: keysteward.fsm.v1.AssignPQKeys.keys:type_name -> keysteward.fsm.v1.PQKey
-	212, // 325: keysteward.fsm.v1.ImportPQKey.key:type_name -> keysteward.fsm.v1.PQKey
-	215, // 326: keysteward.fsm.v1.StorePQTrees.trees:type_name -> keysteward.fsm.v1.PQTrees
-	226, // 327: keysteward.fsm.v1.IssuePQRequests.orders:type_name -> keysteward.fsm.v1.PQOrder
-	216, // 328: keysteward.fsm.v1.PQOrder.request:type_name -> keysteward.fsm.v1.PQRequest
-	217, // 329: keysteward.fsm.v1.ObservePQRequests.validators:type_name -> keysteward.fsm.v1.PQValidator
-	221, // 330: keysteward.fsm.v1.ObservePQRequests.chain:type_name -> keysteward.fsm.v1.PQChain
-	230, // 331: keysteward.fsm.v1.ObserveIzar.izar:type_name -> keysteward.fsm.v1.Izar
-	145, // 332: keysteward.fsm.v1.EmptyPod.pod:type_name -> keysteward.fsm.v1.Pod
-	186, // 333: keysteward.fsm.v1.Identities.UsersEntry.value:type_name -> keysteward.fsm.v1.Identity
-	245, // 334: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
-	245, // 335: keysteward.fsm.v1.side:extendee -> google.protobuf.FieldOptions
-	245, // 336: keysteward.fsm.v1.payment:extendee -> google.protobuf.FieldOptions
-	246, // 337: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	0,   // 338: keysteward.fsm.v1.side:type_name -> keysteward.fsm.v1.Side
-	1,   // 339: keysteward.fsm.v1.payment:type_name -> keysteward.fsm.v1.Payment
-	340, // [340:340] is the sub-list for method output_type
-	340, // [340:340] is the sub-list for method input_type
-	338, // [338:340] is the sub-list for extension type_name
-	334, // [334:338] is the sub-list for extension extendee
-	0,   // [0:334] is the sub-list for field type_name
+	229, // 315: keysteward.fsm.v1.PQKey.grant:type_name -> keysteward.fsm.v1.LeafGrant
+	218, // 316: keysteward.fsm.v1.PQValidator.issued:type_name -> keysteward.fsm.v1.IssuedPQRequest
+	219, // 317: keysteward.fsm.v1.PQValidator.sent:type_name -> keysteward.fsm.v1.SentPQRequest
+	216, // 318: keysteward.fsm.v1.PQValidator.registered:type_name -> keysteward.fsm.v1.PQRequest
+	220, // 319: keysteward.fsm.v1.PQValidator.as_target:type_name -> keysteward.fsm.v1.PQTarget
+	216, // 320: keysteward.fsm.v1.PQValidator.izar_key:type_name -> keysteward.fsm.v1.PQRequest
+	216, // 321: keysteward.fsm.v1.IssuedPQRequest.request:type_name -> keysteward.fsm.v1.PQRequest
+	216, // 322: keysteward.fsm.v1.IssuedPQRequest.in_file:type_name -> keysteward.fsm.v1.PQRequest
+	216, // 323: keysteward.fsm.v1.IssuedPQRequest.replaced:type_name -> keysteward.fsm.v1.PQRequest
+	216, // 324: keysteward.fsm.v1.SentPQRequest.request:type_name -> keysteward.fsm.v1.PQRequest
+	212, // 325: keysteward.fsm.v1.AssignPQKeys.keys:type_name -> keysteward.fsm.v1.PQKey
+	212, // 326: keysteward.fsm.v1.ImportPQKey.key:type_name -> keysteward.fsm.v1.PQKey
+	215, // 327: keysteward.fsm.v1.StorePQTrees.trees:type_name -> keysteward.fsm.v1.PQTrees
+	226, // 328: keysteward.fsm.v1.IssuePQRequests.orders:type_name -> keysteward.fsm.v1.PQOrder
+	216, // 329: keysteward.fsm.v1.PQOrder.request:type_name -> keysteward.fsm.v1.PQRequest
+	217, // 330: keysteward.fsm.v1.ObservePQRequests.validators:type_name -> keysteward.fsm.v1.PQValidator
+	221, // 331: keysteward.fsm.v1.ObservePQRequests.chain:type_name -> keysteward.fsm.v1.PQChain
+	231, // 332: keysteward.fsm.v1.ObserveIzar.izar:type_name -> keysteward.fsm.v1.Izar
+	145, // 333: keysteward.fsm.v1.EmptyPod.pod:type_name -> keysteward.fsm.v1.Pod
+	186, // 334: keysteward.fsm.v1.Identities.UsersEntry.value:type_name -> keysteward.fsm.v1.Identity
+	246, // 335: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
+	246, // 336: keysteward.fsm.v1.side:extendee -> google.protobuf.FieldOptions
+	246, // 337: keysteward.fsm.v1.payment:extendee -> google.protobuf.FieldOptions
+	247, // 338: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	0,   // 339: keysteward.fsm.v1.side:type_name -> keysteward.fsm.v1.Side
+	1,   // 340: keysteward.fsm.v1.payment:type_name -> keysteward.fsm.v1.Payment
+	341, // [341:341] is the sub-list for method output_type
+	341, // [341:341] is the sub-list for method input_type
+	339, // [339:341] is the sub-list for extension type_name
+	335, // [335:339] is the sub-list for extension extendee
+	0,   // [0:335] is the sub-list for field type_name
 }
 
 func init() { file_fsm_fsmpb_fsm_proto_init() }
@@ -23057,7 +23145,7 @@ func file_fsm_fsmpb_fsm_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_fsmpb_fsm_proto_rawDesc), len(file_fsm_fsmpb_fsm_proto_rawDesc)),
 			NumEnums:      26,
-			NumMessages:   219,
+			NumMessages:   220,
 			NumExtensions: 4,
 			NumServices:   0,
 		},

@@ -224,8 +224,8 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 		"with keysteward deposits withdraw PUBLICKEY --exit",
 	"pq-key-ended": "the post-quantum key of key {key} has too few leaves or slots for a pod from slot {slot} on: " +
 		"before Izar, build and register a larger one",
-	"pq-leaves-ahead": "the post-quantum key of key {key} has used its leaves up to slot {slot}, but it is slot " +
-		"{present}: check the leader's clock, and otherwise wait for that slot, because a clock was ahead",
+	"pq-leaves-ahead": "the post-quantum key of key {key} has no unused leaves until slot {slot}, but it is " +
+		"slot {present}: correct the leader's clock, or if that was ahead earlier, restart the pod in that slot",
 	"pq-leaves-unknown": "the post-quantum key of key {key} was exported, and may have used leaves since: " +
 		"import its files with the newest history",
 	"pq-account-taken": "key {key} cannot have generation {generation} of post-quantum account {account}, " +
