@@ -21,7 +21,7 @@ import (
 // scheduleIzar makes payments wait, and reports that as the deposit controller does.
 func (h *harness) scheduleIzar() {
 	h.change(func(c *api.Config) { c.Validators.Izar = func() bool { return true } })
-	h.node.Must(fsmpb.NewCommand(&fsmpb.SetDepositStatus{Code: "before-izar", Detail: izar.Explanation}))
+	h.node.Must(fsmpb.NewCommand(&fsmpb.SetDepositStatus{Code: "before-izar", Detail: izar.Explain(h.node.View())}))
 }
 
 // passMinutes advances the cluster time.

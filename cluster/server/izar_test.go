@@ -95,8 +95,10 @@ func TestWhichNetworksWaitForIzar(t *testing.T) {
 		cfg, err := o.deposits.config(false)
 		require.NoError(t, err, flags)
 		withoutBeaconNode := new(components).schedulesIzar
-		require.Equal(t, want.unscheduled, o.deposits.izarHold(cfg, withoutBeaconNode).Applies(), flags)
-		require.Equal(t, want.scheduled, o.deposits.izarHold(cfg, func() bool { return true }).Applies(), flags)
+		always, never := func() bool { return true }, func() bool { return false }
+		require.Equal(t, want.unscheduled, o.deposits.izarHold(cfg, withoutBeaconNode, never).Applies(), flags)
+		require.Equal(t, want.scheduled, o.deposits.izarHold(cfg, always, never).Applies(), flags)
+		require.Equal(t, !cfg.Off, o.deposits.izarHold(cfg, always, always).Applies(), "after the fork: %s", flags)
 		settings[flags] = cfg.DepositSettings()
 	}
 	require.Equal(t, settings["--network=mainnet"], settings["--network=mainnet --deposits-before-izar"],

@@ -103,10 +103,10 @@ func TestGenesisValidatorsAreLookedUpExceptOnMainnet(t *testing.T) {
 		o.deposits.bind(flags)
 		require.NoError(t, flags.Parse(c.flags))
 		var d deposits.Config
-		require.NoError(t, o.addBeaconToDeposits(&d))
+		require.NoError(t, o.addBeaconToDeposits(&d, nil))
 		require.Equal(t, c.looksUp, d.HeadValidators != nil, c)
 		var api validators.Config
-		require.NoError(t, o.addBeacon(&api))
+		require.NoError(t, o.addBeacon(&api, nil))
 		require.Equal(t, c.unseen, api.GenesisUnseen, c)
 		require.True(t, api.DepositsUnseen, c)
 	}

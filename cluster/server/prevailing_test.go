@@ -24,7 +24,7 @@ func TestAPIGetsASecondOpinionOnTheJustifiedEpoch(t *testing.T) {
 	}))
 	require.NoError(t, o.learnNetwork(t.Context()))
 	var api validators.Config
-	require.NoError(t, o.addBeacon(&api))
+	require.NoError(t, o.addBeacon(&api, nil))
 	// On a busy machine, an answer can come too late to count.
 	require.Eventually(t, func() bool {
 		return api.PrevailingJustified(t.Context(), 6, 0) == 9

@@ -336,9 +336,9 @@ groups:
             }}, member {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{
             with $labels.pod_name }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}'
         expr: max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
-          pod_name) (keysteward_attention_subject{job!="",code=~"pq-chain-unread|pq-key-missing|pq-unregistered"})
+          pod_name) (keysteward_attention_subject{job!="",code=~"pq-chain-unread|pq-key-missing|pq-pods-unready|pq-unregistered"})
           and on (cluster, namespace, job, code, member, pool) (ALERTS{alertname="KeystewardIzarUnprepared"}
-          or count_over_time(group by (cluster, namespace, job, code, member, pool) (keysteward_attention_subject{job!="",code=~"pq-chain-unread|pq-key-missing|pq-unregistered"})[315s:15s])
+          or count_over_time(group by (cluster, namespace, job, code, member, pool) (keysteward_attention_subject{job!="",code=~"pq-chain-unread|pq-key-missing|pq-pods-unready|pq-unregistered"})[315s:15s])
           >= 21)
         keep_firing_for: 2m
       - alert: KeystewardIzarStakeAtRisk
@@ -350,7 +350,7 @@ groups:
             member {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{ with
             $labels.pod_name }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}'
         expr: max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
-          pod_name) (keysteward_attention_subject{job!="",code=~"pq-consolidation-fails|pq-deadline|pq-ignored|pq-other-owner|pq-vrf-root"})
+          pod_name) (keysteward_attention_subject{job!="",code=~"pq-consolidation-fails|pq-deadline|pq-ignored|pq-other-owner|pq-pods-deadline|pq-vrf-root"})
         keep_firing_for: 2m
       - alert: KeystewardAttestationsUnconfirmed
         annotations:
@@ -765,7 +765,7 @@ groups:
             }}, member {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{
             with $labels.pod_name }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}'
         expr: max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
-          pod_name) (keysteward_attention_subject{job!="",severity="critical",code!~"block-missed|no-leader|member-kek|member-sealed|restore-unconfirmed|funds-low|deposits-waiting|seed-used-elsewhere|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties|pool-stopped|client-outdated|payload-lost|proposals-failing|fork-unprepared|fork-unknown|slot-length|pq-chain-unread|pq-key-missing|pq-unregistered|pq-consolidation-fails|pq-deadline|pq-ignored|pq-other-owner|pq-vrf-root|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|caller-certificate|certificate-expiring|token-expiring|token-expired|token-reviews-fail|sign-in-fails|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
+          pod_name) (keysteward_attention_subject{job!="",severity="critical",code!~"block-missed|no-leader|member-kek|member-sealed|restore-unconfirmed|funds-low|deposits-waiting|seed-used-elsewhere|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties|pool-stopped|client-outdated|payload-lost|proposals-failing|fork-unprepared|fork-unknown|slot-length|pq-chain-unread|pq-key-missing|pq-pods-unready|pq-unregistered|pq-consolidation-fails|pq-deadline|pq-ignored|pq-other-owner|pq-pods-deadline|pq-vrf-root|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|caller-certificate|certificate-expiring|token-expiring|token-expired|token-reviews-fail|sign-in-fails|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
           unless on (cluster, namespace, job, instance) keysteward_attention{job!="",code="no-leader"}
           > 0)
         keep_firing_for: 2m
@@ -781,7 +781,7 @@ groups:
             }}, member {{ . }}{{ end }}{{ with $labels.pool }}, pool {{ . }}{{ end }}{{
             with $labels.pod_name }}, pod {{ $labels.pod_namespace }}/{{ . }}{{ end }}'
         expr: max by (cluster, namespace, job, code, severity, member, pool, pod_namespace,
-          pod_name) (keysteward_attention_subject{job!="",severity="warning",code!~"block-missed|no-leader|member-kek|member-sealed|restore-unconfirmed|funds-low|deposits-waiting|seed-used-elsewhere|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties|pool-stopped|client-outdated|payload-lost|proposals-failing|fork-unprepared|fork-unknown|slot-length|pq-chain-unread|pq-key-missing|pq-unregistered|pq-consolidation-fails|pq-deadline|pq-ignored|pq-other-owner|pq-vrf-root|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|caller-certificate|certificate-expiring|token-expiring|token-expired|token-reviews-fail|sign-in-fails|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
+          pod_name) (keysteward_attention_subject{job!="",severity="warning",code!~"block-missed|no-leader|member-kek|member-sealed|restore-unconfirmed|funds-low|deposits-waiting|seed-used-elsewhere|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties|pool-stopped|client-outdated|payload-lost|proposals-failing|fork-unprepared|fork-unknown|slot-length|pq-chain-unread|pq-key-missing|pq-pods-unready|pq-unregistered|pq-consolidation-fails|pq-deadline|pq-ignored|pq-other-owner|pq-pods-deadline|pq-vrf-root|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|caller-certificate|certificate-expiring|token-expiring|token-expired|token-reviews-fail|sign-in-fails|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
           unless on (cluster, namespace, job, instance) keysteward_attention{job!="",code="no-leader"}
           > 0) and on (cluster, namespace, job, code, member, pool) (ALERTS{alertname="KeystewardNeedsAttention"}
           or count_over_time(group by (cluster, namespace, job, code, member, pool) (keysteward_attention_subject{job!="",severity="warning"}

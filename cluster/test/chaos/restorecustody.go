@@ -79,16 +79,19 @@ func (c *keyCustody) importNew(ctx context.Context) (validator.PublicKey, error)
 func (c *keyCustody) moveIn(ctx context.Context, pubkey validator.PublicKey) error {
 	delete(c.users, pubkey)
 	return c.repeat(ctx, "import", func() error {
-		secrets := []*validator.SecretKey{c.secrets[pubkey]}
-		if _, err := c.operator.Pool(custodyPool).ImportKeys(ctx, secrets, nil); err != nil {
-			return err
-		}
-		key, err := c.operator.Key(ctx, pubkey)
-		if err != nil {
-			return err
-		}
-		return c.operator.ConfirmStoppedWithoutDeposit(ctx, pubkey, key.Fence)
+		return importAndConfirm(ctx, c.operator, custodyPool, c.secrets[pubkey])
 	})
+}
+
+func importAndConfirm(ctx context.Context, operator *client.Client, pool string, secret *validator.SecretKey) error {
+	if _, err := operator.Pool(pool).ImportKeys(ctx, []*validator.SecretKey{secret}, nil); err != nil {
+		return err
+	}
+	key, err := operator.Key(ctx, secret.PublicKey())
+	if err != nil {
+		return err
+	}
+	return operator.ConfirmStoppedWithoutDeposit(ctx, secret.PublicKey(), key.Fence)
 }
 
 func (c *keyCustody) use(pubkey validator.PublicKey, party string) error {
@@ -135,7 +138,7 @@ func (c *keyCustody) stopPods() {
 func (c *keyCustody) freeKeys(ctx context.Context) (free []validator.PublicKey, err error) {
 	c.stopPods()
 	err = c.repeat(ctx, "release of keystores", func() error {
-		if err := c.releasePods(ctx); err != nil {
+		if err := releasePods(ctx, c.operator, custodyPool); err != nil {
 			return err
 		}
 		free = nil
@@ -155,10 +158,10 @@ func (c *keyCustody) freeKeys(ctx context.Context) (free []validator.PublicKey, 
 	return free, err
 }
 
-func (c *keyCustody) releasePods(ctx context.Context) error {
-	list, err := c.operator.Assignments(ctx, wire.ConsistencyLinearizable)
+func releasePods(ctx context.Context, operator *client.Client, pool string) error {
+	list, err := operator.Assignments(ctx, wire.ConsistencyLinearizable)
 	for _, a := range list.Assignments {
-		if a.Pool == custodyPool {
+		if a.Pool == pool {
 			release := client.ReleaseOptions{
 				Namespace:      a.Namespace,
 				Pod:            a.Pod,
@@ -166,7 +169,7 @@ func (c *keyCustody) releasePods(ctx context.Context) error {
 				Fence:          a.Fence,
 				ConfirmStopped: true,
 			}
-			err = errors.Join(err, c.operator.Release(ctx, release))
+			err = errors.Join(err, operator.Release(ctx, release))
 		}
 	}
 	return err

@@ -15,6 +15,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/cluster/await"
 	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
+	"github.com/keysteward/keysteward/cluster/test/chaos/ledger"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/sleep"
 )
@@ -55,6 +56,7 @@ type restoreRound struct {
 	supervisor  *supervisor
 	operator    *client.Client
 	custody     *keyCustody
+	leaves      *leafPod
 	kinds       []faultKind
 	r           *rand.Rand
 	backup      bytes.Buffer
@@ -77,17 +79,22 @@ func (p program) restoreBackups(ctx context.Context, out io.Writer, s *testClust
 		return nil, err
 	}
 	x.custody = &keyCustody{operator: x.operator, repeat: x.repeat}
+	//nolint:gosec // not a secret
+	x.leaves = &leafPod{operator: x.operator, repeat: x.repeat, r: rand.New(rand.NewPCG(p.seed, 3))}
 	x.injector = newInjector(s, x.clients.seen, out)
 	x.supervisor = &supervisor{cluster: s, injector: x.injector}
 	failed := s.referee.blame(x.run(ctx))
 	x.clients.stop()
+	x.leaves.stop()
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
 	received := x.clients.validators.received
 	found = slices.Concat(limitViolations(received.Slashable()),
 		limitViolations(received.Invalid()), x.injector.violations(), x.supervisor.violations())
-	found = slices.Concat(found, failed, x.auditPools(ctx, out))
+	found = slices.Concat(found, limitViolations(x.leaves.judge.Violations()), failed, x.auditPools(ctx, out))
+	fmt.Fprintf(out, "chaos: %d signatures with a post-quantum key, in %d starts\n",
+		len(x.leaves.judge.Signatures()), x.leaves.starts.Load())
 	more, err := s.auditRestored(ctx)
 	fmt.Fprintf(out, "chaos: restores with %d faults, %d depositors with keys; %s\n",
 		x.injector.injected, x.clients.depositors.served(), x.clients.validators.figures(x.clients.rec, nil))
@@ -102,6 +109,9 @@ func (x *restoreRound) run(ctx context.Context) error {
 	if err := x.custody.prepare(ctx); err != nil {
 		return err
 	}
+	if err := x.leaves.prepare(ctx, ledger.ChainOf(x.cluster.Nodes).ChainID); err != nil {
+		return err
+	}
 	if err := x.repeat(ctx, "backup", func() error {
 		return x.operator.Backup(ctx, false, func(string) (io.Writer, error) {
 			x.backup.Reset()
@@ -110,6 +120,7 @@ func (x *restoreRound) run(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
+	x.leaves.start(ctx)
 	if err := x.clients.awaitSignatures(ctx); err != nil { // signatures that the backup lacks
 		return fmt.Errorf("after the backup: %w", err)
 	}
@@ -127,7 +138,7 @@ func (x *restoreRound) run(ctx context.Context) error {
 			return err
 		}
 	}
-	return errors.Join(x.custody.finish(ctx), x.clients.sharedPods.awaitCopies(ctx))
+	return errors.Join(x.custody.finish(ctx), x.leaves.finish(ctx), x.clients.sharedPods.awaitCopies(ctx))
 }
 
 // survive returns when the cluster works again after an incident.
@@ -252,10 +263,15 @@ func (x *restoreRound) restoreWithFaults(ctx context.Context, how incident) erro
 	if err := x.withFaults(ctx, x.restore); err != nil {
 		return err
 	}
+	x.leaves.stop()
 	if err := x.custody.beforeConfirmation(ctx, how, x.openRestore); err != nil {
 		return err
 	}
 	if err := x.withFaults(ctx, x.confirm); err != nil {
+		return err
+	}
+	x.leaves.start(ctx)
+	if err := x.withFaults(ctx, x.leaves.awaitStarts); err != nil {
 		return err
 	}
 	return x.cluster.awaitHealth(ctx)

@@ -124,28 +124,41 @@ func newIzarTest(t *testing.T) *izarTest {
 	d := &izarTest{t: t, launcher: openLauncher(t, 3), dir: t.TempDir(), points: failpoint.Folder(t.TempDir())}
 	d.chain = startHezeChain(t, d.FundedAddress(), d.Beacon())
 	d.Use(programs.Path(t, "keysteward-failpoints"))
-	d.UseChain(d.chain.cluster)
 	d.Env = []string{failpoint.Variable + "=" + string(d.points)}
+	d.stakeAtGenesis()
+	d.startCluster()
+	return d
+}
+
+func (d *izarTest) startCluster() {
+	d.UseChain(d.chain.cluster)
 	d.Flags = func(int) []string {
 		return []string{
 			"--beacon-api", d.chain.beacon.URL, "--index-all-deposits",
 			"--pq-contract", pqcontracts.Registrations.Hex(),
 		}
 	}
-	d.stakeAtGenesis()
-	require.NoError(t, d.StartNodes(t.Context()))
-	var err error
-	d.client, err = client.New(client.Config{Servers: d.APIs(), TokenFile: d.AdminToken(), RetryFor: patience})
-	require.NoError(t, err)
-	t.Cleanup(d.client.Close)
-	return d
+	require.NoError(d.t, d.StartNodes(d.t.Context()))
+	d.connect()
 }
 
-func (d *izarTest) stakeAtGenesis() {
+func (d *izarTest) connect() {
+	var err error
+	d.client, err = client.New(client.Config{Servers: d.APIs(), TokenFile: d.AdminToken(), RetryFor: patience})
+	require.NoError(d.t, err)
+	d.t.Cleanup(d.client.Close)
+}
+
+// newSeed writes the mnemonic with which the cluster will be initialized.
+func (d *izarTest) newSeed() *validator.Seed {
 	mnemonic, err := validator.NewMnemonic([32]byte(common.FromHex(randomHex())))
 	require.NoError(d.t, err)
 	require.NoError(d.t, os.WriteFile(d.MnemonicFile(), []byte(mnemonic.Reveal()+"\n"), 0o600))
-	seed := mnemonic.Seed("")
+	return mnemonic.Seed("")
+}
+
+func (d *izarTest) stakeAtGenesis() {
+	seed := d.newSeed()
 	d.stakes = make(map[validator.PublicKey]izarStake)
 	for _, pool := range izarPools {
 		for i := pool.first; i <= pool.last; i++ {

@@ -114,7 +114,7 @@ func FuzzAnswer(f *testing.F) {
 			require.NotEqual(t, beaconapi.FarFuture, *v.Validator.ExitEpoch)
 			require.NotEqual(t, beaconapi.FarFuture, *v.Validator.WithdrawableEpoch)
 		}
-		_ = keystate.Record(v, nil)
+		_ = keystate.Record(nil, v, nil)
 	})
 }
 

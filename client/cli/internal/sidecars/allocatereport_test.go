@@ -16,7 +16,7 @@ func TestUnboughtKeysAreNotCalledLost(t *testing.T) {
 		var text strings.Builder
 		cmd := &cobra.Command{}
 		cmd.SetErr(&text)
-		reportLostKeys(cmd, a)
+		new(allocateFlags).reportLostKeys(cmd, a)
 		return text.String()
 	}
 	require.Regexp(t, `(?s)1 lost key subtracted.*2 keys subtracted.*Izar`,

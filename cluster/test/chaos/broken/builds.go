@@ -128,6 +128,9 @@ var builds = []build{
 		{"fsm/signing_custody.go", "Unknown: !neverSigned(w.meta, k)", "Unknown: " +
 			"h == nil && !neverSigned(w.meta, k) || h.GetUnknown()"},
 	}},
+	{name: "leaves-without-slots", phase: restores, expected: "has signed two messages", edits: []edit{
+		{"fsm/pq_leaves.go", "leavesPerSlot*min(slot, maxLeafSlot)", "0*slot"},
+	}},
 	{name: "restored-history-complete", phase: restores, expected: "is slashable", edits: []edit{
 		{"fsm/signing_custody.go", "nil)) {\n\t\th = copyHistory(h)\n\t\th.Unknown = true", "nil)) " +
 			"{\n\t\th = copyHistory(h)"},

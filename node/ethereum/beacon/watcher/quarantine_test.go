@@ -156,7 +156,7 @@ func TestUnreadStatusDoesNotCountAsInactive(t *testing.T) {
 	w := newWatched(t, 0)
 	w.node.Stake(keyAt(1), "active_ongoing").Index = 1
 	keys := []*fsmpb.Key{{Pubkey: keyAt(1)}, {Pubkey: keyAt(2)}}
-	indexes, err := indexesOf(t.Context(), w.watcher.nodes.Current(), keys)
+	indexes, err := indexesOf(t.Context(), w.watcher.nodes.Current(), nil, keys)
 	require.NoError(t, err)
 	require.Equal(t, map[*fsmpb.Key]uint64{keys[0]: 1}, indexes)
 }
