@@ -88,6 +88,8 @@ var attentionScenes = map[string]func(*testing.T){
 	"pause-keys":               TestAttentionToPausesOfOneKeyAndOfAll,
 	"pq-chain":                 TestPQChainThatCannotBeReadIsAnItemOfTheOperator,
 	"pq-deadline":              TestPQRegistrationGrowsUrgentWithTheSchedule,
+	"pq-pods":                  TestPodsThatWouldStopAtIzarAreListed,
+	"validators-lost":          TestPoolThatLosesManyValidatorsIsReported,
 	"pq-problems":              TestPQProblemsAreOneItemForEachPoolAndLeaveItsHealth,
 	"restore-disputes":         TestAttentionToDisputedPools,
 	"restore-kek":              TestAttentionToRestoredKeyEncryptionKeys,

@@ -41,9 +41,13 @@ type ownKey struct {
 	keystore []byte
 }
 
-func buildOwnKey(letter byte, chainID uint64) (k ownKey, err error) {
+func buildOwnKey(letter byte, chainID uint64) (ownKey, error) {
+	return buildOwnKeyOfSize(letter, chainID, leanxmss.Size{XMSS: 4, VRF: 5})
+}
+
+func buildOwnKeyOfSize(letter byte, chainID uint64, size leanxmss.Size) (k ownKey, err error) {
 	k.seed, _ = leanxmss.AccountSeedFromBytes(bytes.Repeat([]byte{letter}, leanxmss.SeedLength))
-	k.Built, err = leanxmss.Build(context.Background(), k.seed, leanxmss.Size{XMSS: 4, VRF: 5}, leanxmss.Options{})
+	k.Built, err = leanxmss.Build(context.Background(), k.seed, size, leanxmss.Options{})
 	if err != nil {
 		return k, err
 	}

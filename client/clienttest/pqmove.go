@@ -22,6 +22,11 @@ func (c *Cluster) ObserveRegistration(pubkey validator.PublicKey, key leanxmss.K
 	}}}))
 }
 
+// BeginIzar records that the Izar fork has begun.
+func (c *Cluster) BeginIzar() {
+	c.state.Must(fsmpb.NewCommand(&fsmpb.ObserveIzar{Izar: &fsmpb.Izar{Epoch: 1}}))
+}
+
 // HighestSigned returns the slot and the target epoch of a key's stored signing history.
 func (c *Cluster) HighestSigned(pubkey validator.PublicKey) (slot, target uint64) {
 	history := c.state.View().SigningHistory(pubkey[:])

@@ -141,6 +141,19 @@ func TestEachOfTwoCloseForksSupersedesItsPredecessor(t *testing.T) {
 	})
 }
 
+func TestIzarEndsEveryForkVersion(t *testing.T) {
+	t.Parallel()
+	timetest.Run(t, func(t *testing.T) {
+		izar := map[string]any{"IZAR_FORK_EPOCH": "11", "IZAR_FORK_VERSION": "0x0a000000"}
+		f, _ := watchForks(t, forkNode{gloasEpoch: 10, head: 88, spec: izar})
+		require.NoError(t, sleep.For(t.Context(), 5*time.Minute))
+		for _, version := range [][4]byte{gloasVersion, {10}} {
+			require.ErrorContains(t, f.Check(t.Context(), version, 11), "allocate --post-quantum")
+		}
+		require.NoError(t, f.Check(t.Context(), gloasVersion, 10))
+	})
+}
+
 func TestForkVersionRefusalWaitsForEveryBeaconNode(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {

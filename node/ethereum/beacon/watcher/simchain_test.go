@@ -45,6 +45,8 @@ type simChain struct {
 	slashings    beacontest.Slashings
 	// If votesRightly is nil, no vote names a head or a target.
 	votesRightly func(index uint64) bool
+	// If isInSet is nil, every validator attests in every epoch, as before Izar.
+	isInSet func(epoch, index uint64) bool
 }
 
 // serveOn gives the chain its beacon node. Seat i of the sync committee belongs to validator i.
@@ -73,7 +75,9 @@ func (c *simChain) committees(slot uint64) [][]uint64 {
 	members := make([][]uint64, c.perSlot)
 	for index := range c.perSlot {
 		for i := slot%c.perEpoch*c.perSlot + index; i < c.validators; i += c.perEpoch * c.perSlot {
-			members[index] = append(members[index], (i+rotation)%c.validators)
+			if member := (i + rotation) % c.validators; c.isInSet == nil || c.isInSet(slot/c.perEpoch, member) {
+				members[index] = append(members[index], member)
+			}
 		}
 	}
 	return members

@@ -1,0 +1,193 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/keysteward/keysteward/client/clienttest"
+	"github.com/keysteward/keysteward/node/ethereum/leanxmss"
+	"github.com/keysteward/keysteward/node/ethereum/signinghistory"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// podKey is the smallest key that a pod can get.
+var podKey = sync.OnceValues(func() (ownKey, error) {
+	return buildOwnKeyOfSize('p', clienttest.ChainID, leanxmss.Size{XMSS: 16, VRF: 9})
+})
+
+// pqPod is a pod whose validator has a post-quantum key, on a chain in slot 100.
+type pqPod struct {
+	t           *testing.T
+	cluster     *clienttest.Cluster
+	pubkey      validator.PublicKey
+	key         leanxmss.PublicKey
+	layout, out string
+}
+
+func newPQPod(t *testing.T, layout string) *pqPod {
+	t.Helper()
+	k, err := podKey()
+	require.NoError(t, err)
+	p := &pqPod{t: t, key: k.Key.PublicKey, layout: layout, out: filepath.Join(t.TempDir(), "out")}
+	p.cluster, p.pubkey = withPQValidator(t, func(c *clienttest.Cluster) { c.Genesis = time.Now().Add(-20 * time.Minute) })
+	at(p.cluster).completes(t, "keys", "import", k.folder(t, p.pubkey, nil))
+	return p
+}
+
+func (p *pqPod) args(more ...string) []string {
+	return append([]string{
+		"allocate", "--pod", "web-0", "--pod-uid", "uid", "--keys", "1", "--kdf", "fast", "--layout", p.layout,
+		"--out", p.out, "--slashing-protection", p.out + ".json",
+	}, more...)
+}
+
+// allocate runs in a later slot than the last time.
+func (p *pqPod) allocate(more ...string) said {
+	p.t.Helper()
+	p.cluster.Genesis = p.cluster.Genesis.Add(-12 * time.Second)
+	p.cluster.ChangeRecipient()
+	return at(p.cluster).completes(p.t, p.args(more...)...)
+}
+
+func (p *pqPod) keyFiles() []string {
+	names, err := filepath.Glob(filepath.Join(p.out, "post-quantum", "*", p.key.String()+"*"))
+	require.NoError(p.t, err)
+	return names
+}
+
+func (p *pqPod) read(name ...string) string {
+	p.t.Helper()
+	text, err := os.ReadFile(filepath.Join(append([]string{p.out}, name...)...))
+	require.NoError(p.t, err)
+	return string(text)
+}
+
+func (p *pqPod) prysmCounter() string {
+	return filepath.Join("prysm-data", "signing-protection", p.key.String()+".yaml")
+}
+
+// nextLeaf returns where the client would sign, and the watermark of its attestations.
+func (p *pqPod) nextLeaf() (leaf, target uint64) {
+	p.t.Helper()
+	if p.layout == "prysm" {
+		var counter map[string]any
+		require.NoError(p.t, yaml.Unmarshal([]byte(p.read(p.prysmCounter())), &counter))
+		return uint64(counter["lastSignedLeaf"].(int)) + 1, uint64(counter["lastSignedAttestationTargetEpoch"].(int))
+	}
+	file, err := signinghistory.ReadLeafFile(strings.NewReader(p.read("post-quantum", "slashing-protection.json")))
+	require.NoError(p.t, err)
+	return file.Keys[0].Used.End(), file.Keys[0].Attestation.Target
+}
+
+func (p *pqPod) clientOptions() string {
+	if p.layout == "prysm" {
+		return p.read("proposer.yaml")
+	}
+	return p.read("validator_definitions.yml")
+}
+
+func TestEachAllocationGivesNewLeaves(t *testing.T) {
+	t.Parallel()
+	for _, layout := range []string{"lighthouse", "prysm"} {
+		t.Run(layout, func(t *testing.T) {
+			t.Parallel()
+			p := newPQPod(t, layout)
+			require.Contains(t, p.allocate("--post-quantum").out, "1 post-quantum keystore written")
+			require.Len(t, p.keyFiles(), 4, "a keystore, its password and two caches")
+			require.Contains(t, p.clientOptions(), filepath.Join(p.out, "post-quantum", "keys"))
+			first, target := p.nextLeaf()
+			require.InDelta(t, 32768+16*101, first, 16*10)
+			require.EqualValues(t, 3, target)
+
+			require.NoError(t, os.RemoveAll(p.out))
+			p.allocate("--post-quantum")
+			second, _ := p.nextLeaf()
+			require.GreaterOrEqual(t, second, first+16)
+
+			require.Contains(t, p.allocate().err, "deleted 1 post-quantum keystore")
+			require.Empty(t, p.keyFiles())
+			require.NotContains(t, p.clientOptions(), "post-quantum")
+		})
+	}
+}
+
+func TestRepeatedAllocationLowersNoCounter(t *testing.T) {
+	t.Parallel()
+	p := newPQPod(t, "prysm")
+	p.allocate("--post-quantum")
+	leaf, _ := p.nextLeaf()
+	signed := strings.Replace(p.read(p.prysmCounter()), strconv.FormatUint(leaf-1, 10), "60000", 1)
+	signed = strings.Replace(signed, "TargetEpoch: 3", "TargetEpoch: 9", 1)
+	require.NoError(t, os.WriteFile(filepath.Join(p.out, p.prysmCounter()), []byte(signed), 0o600))
+	p.allocate("--post-quantum")
+	leaf, target := p.nextLeaf()
+	require.Equal(t, []uint64{60001, 9}, []uint64{leaf, target})
+}
+
+func TestPostQuantumKeystoresNeedAClientWithACounter(t *testing.T) {
+	t.Parallel()
+	p := &pqPod{out: filepath.Join(t.TempDir(), "out")}
+	sh := at(clienttest.Start(t, 1))
+	for _, p.layout = range []string{"teku", "nimbus", "lodestar"} {
+		sh.refusesWith(t, "use Lighthouse or Prysm", p.args("--post-quantum")...)
+	}
+	sh.refusesWith(t, "needs --slashing-protection",
+		"allocate", "--pod", "a", "--keys", "1", "--layout", "prysm", "--out", p.out, "--post-quantum")
+	require.NoDirExists(t, p.out)
+}
+
+func TestPodStartsWithoutAKeyWhoseCachesAreLost(t *testing.T) {
+	t.Parallel()
+	p := newPQPod(t, "lighthouse")
+	require.NoError(t, os.RemoveAll(p.cluster.CacheFolder))
+	got := p.allocate("--post-quantum")
+	require.Contains(t, got.err, "a validator cannot sign from Izar on")
+	require.Contains(t, got.out, "holds 1 key")
+	require.Empty(t, p.keyFiles())
+}
+
+func TestPodWithoutValidatorsStartsAfterIzar(t *testing.T) {
+	t.Parallel()
+	for _, layout := range []string{"lighthouse", "prysm"} {
+		t.Run(layout, func(t *testing.T) {
+			t.Parallel()
+			p := newPQPod(t, layout)
+			p.allocate("--post-quantum")
+			p.cluster.BeginIzar()
+			require.Contains(t, p.allocate().err, "Izar has ended BLS keys")
+			p.allocate("--post-quantum")
+			p.cluster.Retire(p.pubkey.String(), "consolidated", "")
+			require.Contains(t, p.allocate("--post-quantum").err, "no validator left")
+			require.Empty(t, p.keyFiles())
+
+			require.NoError(t, os.RemoveAll(p.out))
+			require.Contains(t, p.allocate("--post-quantum").err, "no validator left")
+		})
+	}
+}
+
+func TestNewKeyNamesItsValidator(t *testing.T) {
+	t.Parallel()
+	p := newPQPod(t, "prysm")
+	require.Contains(t, at(p.cluster).completes(t, "keys", "show", p.key.String()).out, p.pubkey.String())
+}
+
+func TestExportClearsTheLeavesOfPods(t *testing.T) {
+	t.Parallel()
+	p := newPQPod(t, "lighthouse")
+	p.allocate("--post-quantum")
+	ofPod, _ := p.nextLeaf()
+	sh, out := at(p.cluster), filepath.Join(t.TempDir(), "export")
+	sh.completes(t, "release", "--pod", "web-0", "--pod-uid", "uid")
+	sh.completes(t, exportTo(out, p.pubkey)...)
+	_, history := readExportedKey(t, out)
+	require.GreaterOrEqual(t, history.Used.End(), ofPod+16)
+}
