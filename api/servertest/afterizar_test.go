@@ -107,7 +107,7 @@ func TestPodWithoutValidatorsGetsALeaseAfterIzar(t *testing.T) {
 	h.beginIzar()
 	h.node.Must(fsmpb.NewCommand(&fsmpb.RetireKeys{Pubkeys: [][]byte{unhex(t, key)}, Reason: fsm.RetiredConsolidated}))
 	renew := func(uid string) int {
-		return h.do(access.RoleOperator, http.MethodPut, "/v1/allocations/default/web/lease?podUid="+uid, "").Code
+		return h.do(access.RoleOperator, http.MethodPost, "/v1/allocations/default/web/lease?podUid="+uid, "").Code
 	}
 	require.Equal(t, http.StatusOK, renew("uid-1"))
 	require.Empty(t, h.requireKeys("web", "uid-2", 1, 0))
@@ -191,7 +191,7 @@ func TestRequestsNameTheNewKeyAfterIzar(t *testing.T) {
 	h.beginIzar()
 	change := func(kind string, gwei int64) string {
 		body := fmt.Sprintf(`{"kind":%q,"pubkey":%q,"amountGwei":%d}`, kind, key, gwei)
-		return h.do(access.RoleAdmin, http.MethodPost, "/v1/stake-changes", body, header("Idempotency-Key", kind)).Body.String()
+		return h.do(access.RoleAdmin, http.MethodPut, "/v1/stake-changes/"+kind, body).Body.String()
 	}
 	require.Contains(t, change("top-up", 1e9), "Izar fork has ended deposits and top-ups")
 	said := change("exit", 0)
