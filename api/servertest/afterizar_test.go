@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/apitest"
-	"github.com/keysteward/keysteward/api/internal/httpserver"
+	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/validators"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
@@ -44,6 +44,7 @@ func TestPodsThatWouldStopAtIzarAreListed(t *testing.T) {
 		h.requireAttention("")
 
 		schedule(time.Now().Add(20 * oneDay))
+		h.advance(time.Minute)
 		require.Contains(h, h.itemOf("pq-pods-unready", "a").Text, "1 pod lacks post-quantum keystores: default/files")
 		require.Contains(h, h.itemOf("pq-pods-unready", "b").Text, "1 pod uses the remote signer")
 

@@ -151,7 +151,7 @@ func TestHeadAnswersLikeGet(t *testing.T) {
 		if r.Method != http.MethodGet || slices.Contains([]string{"/", "/v1/snapshot", "/debug/pprof"}, r.Path) ||
 			strings.HasPrefix(r.Path, "/v1/session/") || routeRights["GET "+r.Path].roles == "people" ||
 			r.Path == "/static/{file}" || r.Path == "/v1/stake-changes/{id}" || r.Path == "/v1/pq/room" ||
-			strings.HasSuffix(r.Path, "/deposit-data") || strings.HasPrefix(r.Path, "/v1/pq/caches/") {
+			strings.HasSuffix(r.Path, "/deposit-data") || strings.HasSuffix(r.Path, "/{tree}") {
 			continue
 		}
 		status, want := ask(http.MethodGet, fill.Replace(r.Path))

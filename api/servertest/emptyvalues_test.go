@@ -54,7 +54,7 @@ var unsafeIfEmpty = []struct{ schema, fields, request, body string }{
 // mayBeEmpty has all other optional fields of requests. An empty value is invalid anyway, is the
 // safe choice, or has a meaning on which released clients rely.
 var mayBeEmpty = map[string]string{
-	"AllocationRequest":     "namespace pod podUid recipient remoteSigner shrink slashingProtection",
+	"AllocationRequest":     "namespace pod podUid recipient remoteSigner shrink slashingProtection postQuantum clock",
 	"Builder":               "authData maxExecutionPaymentGwei",
 	"ChainConfirmation":     "all keystores pool pubkeys",
 	"CloudIdentity":         "email group subject",
@@ -72,7 +72,7 @@ var mayBeEmpty = map[string]string{
 	"HistoryExport":         "exportId force",
 	"KeyCheck":              "pool",
 	"KeyErasure":            "openedExports",
-	"KeyExport":             "again force postQuantumKeys",
+	"KeyExport":             "again force postQuantumKeys clock",
 	"KeySelection":          "prefixes pubkeys seedRanges validatorIndexes",
 	"KubernetesClusterSpec": "csrStatus userEndpoint",
 	"LogicalCloud":          "status",

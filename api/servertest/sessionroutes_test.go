@@ -50,7 +50,9 @@ func TestEveryRouteInSession(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	session := h.signIn(withBearer(h.tokens[access.RoleAdmin]))
-	secretReads := []string{"/v1/snapshot", "/v1/pools/{pool}/deposit-data"}
+	secretReads := []string{
+		"/v1/snapshot", "/v1/pools/{pool}/deposit-data", "/v1/allocations/{namespace}/{pod}/caches/{publicKey}/{tree}",
+	}
 	for _, r := range routes() {
 		name := r.Method + " " + r.Path
 		allowed := slices.Contains(sessionChanges(), name)

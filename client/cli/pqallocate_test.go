@@ -37,7 +37,10 @@ func newPQPod(t *testing.T, layout string) *pqPod {
 	k, err := podKey()
 	require.NoError(t, err)
 	p := &pqPod{t: t, key: k.Key.PublicKey, layout: layout, out: filepath.Join(t.TempDir(), "out")}
-	p.cluster, p.pubkey = withPQValidator(t, func(c *clienttest.Cluster) { c.Genesis = time.Now().Add(-20 * time.Minute) })
+	p.cluster, p.pubkey = withPQValidator(t, func(c *clienttest.Cluster) {
+		c.Genesis = time.Now().Add(-20 * time.Minute)
+		c.SetClock(c.Genesis)
+	})
 	at(p.cluster).completes(t, "keys", "import", k.folder(t, p.pubkey, nil))
 	return p
 }

@@ -48,6 +48,7 @@ func (t *Tally) addEarlierDuties(p *podTally) {
 		}
 		if d.dutyEpoch > lastAttested {
 			p.unexcused++
+			p.stopped += min(1, d.Attested)
 		}
 		if d.dutyEpoch > lastAttested || d.blamedInRow > 1 {
 			p.reasons[d.Why]++
