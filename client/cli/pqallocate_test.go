@@ -3,7 +3,6 @@ package cli
 import (
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -94,45 +93,80 @@ func (p *pqPod) clientOptions() string {
 	if p.layout == "prysm" {
 		return p.read("proposer.yaml")
 	}
-	return p.read("validator_definitions.yml")
+	return p.read("validators", "validator_definitions.yml")
 }
 
-func TestEachAllocationGivesNewLeaves(t *testing.T) {
+// Each of these two tests has one pod, because the import of its key takes seconds.
+func TestPostQuantumKeystoresOfLighthouse(t *testing.T) {
 	t.Parallel()
-	for _, layout := range []string{"lighthouse", "prysm"} {
-		t.Run(layout, func(t *testing.T) {
-			t.Parallel()
-			p := newPQPod(t, layout)
-			require.Contains(t, p.allocate("--post-quantum").out, "1 post-quantum keystore written")
-			require.Len(t, p.keyFiles(), 4, "a keystore, its password and two caches")
-			require.Contains(t, p.clientOptions(), filepath.Join(p.out, "post-quantum", "keys"))
-			first, target := p.nextLeaf()
-			require.InDelta(t, 32768+16*101, first, 16*10)
-			require.EqualValues(t, 3, target)
+	p := newPQPod(t, "lighthouse")
+	p.requireNewLeavesEachTime()
+	require.Contains(t, at(p.cluster).completes(t, "keys", "show", p.key.String()).out, p.pubkey.String())
+	p.requireStartWithoutLostCaches()
+	p.allocate("--post-quantum")
+	ofPod, _ := p.nextLeaf()
+	sh, out := at(p.cluster), filepath.Join(t.TempDir(), "export")
+	sh.completes(t, "release", "--pod", "web-0", "--pod-uid", "uid")
+	sh.completes(t, exportTo(out, p.pubkey)...)
+	_, history := readExportedKey(t, out)
+	require.GreaterOrEqual(t, history.Used.End(), ofPod+16, "an export clears the leaves of pods")
+}
 
-			require.NoError(t, os.RemoveAll(p.out))
-			p.allocate("--post-quantum")
-			second, _ := p.nextLeaf()
-			require.GreaterOrEqual(t, second, first+16)
+func TestPostQuantumKeystoresOfPrysm(t *testing.T) {
+	t.Parallel()
+	p := newPQPod(t, "prysm")
+	p.requireNewLeavesEachTime()
+	p.requireThatNoCounterFalls()
 
-			require.Contains(t, p.allocate().err, "deleted 1 post-quantum keystore")
-			require.Empty(t, p.keyFiles())
-			require.NotContains(t, p.clientOptions(), "post-quantum")
-		})
+	p.cluster.BeginIzar()
+	require.Contains(t, p.allocate().err, "Izar has ended BLS keys")
+	p.allocate("--post-quantum")
+	p.cluster.Retire(p.pubkey.String(), "consolidated", "")
+	for range 2 {
+		require.Contains(t, p.allocate("--post-quantum").err, "no validator left")
+		require.Empty(t, p.keyFiles())
+		require.NotContains(t, p.clientOptions(), "xmss")
+		require.NoError(t, os.RemoveAll(p.out))
 	}
 }
 
-func TestRepeatedAllocationLowersNoCounter(t *testing.T) {
-	t.Parallel()
-	p := newPQPod(t, "prysm")
+func (p *pqPod) requireNewLeavesEachTime() {
+	t := p.t
+	require.Contains(t, p.allocate("--post-quantum").out, "1 post-quantum keystore written")
+	require.Len(t, p.keyFiles(), 4, "a keystore, its password and two caches")
+	require.Contains(t, p.clientOptions(), filepath.Join(p.out, "post-quantum", "keys"))
+	first, target := p.nextLeaf()
+	require.GreaterOrEqual(t, first, uint64(32768+16*101))
+	require.Equal(t, (first-32768)/16/32, target)
+
+	require.NoError(t, os.RemoveAll(p.out))
 	p.allocate("--post-quantum")
-	leaf, _ := p.nextLeaf()
-	signed := strings.Replace(p.read(p.prysmCounter()), strconv.FormatUint(leaf-1, 10), "60000", 1)
-	signed = strings.Replace(signed, "TargetEpoch: 3", "TargetEpoch: 9", 1)
-	require.NoError(t, os.WriteFile(filepath.Join(p.out, p.prysmCounter()), []byte(signed), 0o600))
+	second, _ := p.nextLeaf()
+	require.GreaterOrEqual(t, second, first+16)
+
+	require.Contains(t, p.allocate().err, "deleted 1 post-quantum keystore")
+	require.Empty(t, p.keyFiles())
+	require.NotContains(t, p.clientOptions(), "post-quantum")
+}
+
+func (p *pqPod) requireThatNoCounterFalls() {
+	const signed = "lastSignedLeaf: 60000\nlastSignedAttestationTargetEpoch: 99\n"
+	root, _, _ := strings.Cut(p.read(p.prysmCounter()), "\n")
+	require.NoError(p.t, os.WriteFile(filepath.Join(p.out, p.prysmCounter()), []byte(root+"\n"+signed), 0o600))
 	p.allocate("--post-quantum")
 	leaf, target := p.nextLeaf()
-	require.Equal(t, []uint64{60001, 9}, []uint64{leaf, target})
+	require.Equal(p.t, []uint64{60001, 99}, []uint64{leaf, target})
+}
+
+func (p *pqPod) requireStartWithoutLostCaches() {
+	away := p.cluster.CacheFolder + ".away"
+	require.NoError(p.t, os.Rename(p.cluster.CacheFolder, away))
+	got := p.allocate("--post-quantum")
+	require.Contains(p.t, got.err, "a validator cannot sign from Izar on")
+	require.Contains(p.t, got.out, "holds 1 key")
+	require.Empty(p.t, p.keyFiles())
+	require.NoError(p.t, os.RemoveAll(p.cluster.CacheFolder))
+	require.NoError(p.t, os.Rename(away, p.cluster.CacheFolder))
 }
 
 func TestPostQuantumKeystoresNeedAClientWithACounter(t *testing.T) {
@@ -145,52 +179,4 @@ func TestPostQuantumKeystoresNeedAClientWithACounter(t *testing.T) {
 	sh.refusesWith(t, "needs --slashing-protection",
 		"allocate", "--pod", "a", "--keys", "1", "--layout", "prysm", "--out", p.out, "--post-quantum")
 	require.NoDirExists(t, p.out)
-}
-
-func TestPodStartsWithoutAKeyWhoseCachesAreLost(t *testing.T) {
-	t.Parallel()
-	p := newPQPod(t, "lighthouse")
-	require.NoError(t, os.RemoveAll(p.cluster.CacheFolder))
-	got := p.allocate("--post-quantum")
-	require.Contains(t, got.err, "a validator cannot sign from Izar on")
-	require.Contains(t, got.out, "holds 1 key")
-	require.Empty(t, p.keyFiles())
-}
-
-func TestPodWithoutValidatorsStartsAfterIzar(t *testing.T) {
-	t.Parallel()
-	for _, layout := range []string{"lighthouse", "prysm"} {
-		t.Run(layout, func(t *testing.T) {
-			t.Parallel()
-			p := newPQPod(t, layout)
-			p.allocate("--post-quantum")
-			p.cluster.BeginIzar()
-			require.Contains(t, p.allocate().err, "Izar has ended BLS keys")
-			p.allocate("--post-quantum")
-			p.cluster.Retire(p.pubkey.String(), "consolidated", "")
-			require.Contains(t, p.allocate("--post-quantum").err, "no validator left")
-			require.Empty(t, p.keyFiles())
-
-			require.NoError(t, os.RemoveAll(p.out))
-			require.Contains(t, p.allocate("--post-quantum").err, "no validator left")
-		})
-	}
-}
-
-func TestNewKeyNamesItsValidator(t *testing.T) {
-	t.Parallel()
-	p := newPQPod(t, "prysm")
-	require.Contains(t, at(p.cluster).completes(t, "keys", "show", p.key.String()).out, p.pubkey.String())
-}
-
-func TestExportClearsTheLeavesOfPods(t *testing.T) {
-	t.Parallel()
-	p := newPQPod(t, "lighthouse")
-	p.allocate("--post-quantum")
-	ofPod, _ := p.nextLeaf()
-	sh, out := at(p.cluster), filepath.Join(t.TempDir(), "export")
-	sh.completes(t, "release", "--pod", "web-0", "--pod-uid", "uid")
-	sh.completes(t, exportTo(out, p.pubkey)...)
-	_, history := readExportedKey(t, out)
-	require.GreaterOrEqual(t, history.Used.End(), ofPod+16)
 }

@@ -136,6 +136,7 @@ func (d *izarTest) startCluster() {
 		return []string{
 			"--beacon-api", d.chain.beacon.URL, "--index-all-deposits",
 			"--pq-contract", pqcontracts.Registrations.Hex(),
+			"--allowed-withdrawal-addresses", d.FundedAddress().Hex(),
 		}
 	}
 	require.NoError(d.t, d.StartNodes(d.t.Context()))

@@ -137,12 +137,12 @@ func (d *forkTest) adopt() {
 	for i, pod := range forkPods {
 		_, err := d.client.Pool(pod.pool).Put(d.t.Context(), wire.PoolSpec{
 			Namespaces: []string{"default"}, WithdrawalAddress: d.FundedAddress().Hex(),
-			FeeRecipient: common.Address{1}.Hex(),
+			FeeRecipient: common.Address{1}.Hex(), Payer: wire.PoolSpecPayerPayerCluster,
 		})
 		require.NoError(d.t, err)
 		d.must("keys", "move", fmt.Sprintf("seed:%d-%d", 2*i, 2*i+1), "--pool", pod.pool, "--yes")
 	}
-	d.must("keys", "confirm-stopped", "seed:0-9", "--yes")
+	d.must("keys", "confirm-stopped", "seed:0-9")
 	require.EventuallyWithT(d.t, func(t *assert.CollectT) {
 		page, err := d.client.KeyPage(d.t.Context(), wire.KeyStateFree, "")
 		require.NoError(t, err)

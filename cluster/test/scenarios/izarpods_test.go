@@ -62,7 +62,7 @@ func (c *izarClient) loadAsLighthouse(t *testing.T, dir string) {
 		Keystore string `yaml:"voting_keystore_path"`
 		Password string `yaml:"voting_keystore_password_path"`
 	}
-	readYAML(t, filepath.Join(dir, "validator_definitions.yml"), &definitions)
+	readYAML(t, filepath.Join(dir, "validators", "validator_definitions.yml"), &definitions)
 	for _, d := range definitions {
 		if len(d.Key) != len(leanxmss.PublicKey{}.String()) {
 			continue
