@@ -96,6 +96,7 @@ func TestPodsAttestAcrossIzar(t *testing.T) {
 	d.restoreIntoNewCluster(backup)
 	d.awaitRetirements()
 	for _, pod := range forkPods {
+		d.replacePod(pod)
 		d.startPod(pod, "--post-quantum")
 	}
 	d.awaitVotes()
@@ -196,8 +197,8 @@ func (d *forkTest) replacePod(pod forkPod) {
 	if !client.IsType(err, client.TypeNotFound) {
 		require.NoError(d.t, err)
 		require.NoError(d.t, d.client.Release(d.t.Context(), client.ReleaseOptions{
-			Namespace: "default", Pod: pod.name, PodUID: d.uids[pod.name], Fence: status.Allocation.Fence,
-			ConfirmStopped: true,
+			Namespace: "default", Pod: pod.name, PodUID: status.Allocation.PodUID,
+			Fence: status.Allocation.Fence, ConfirmStopped: true,
 		}))
 	}
 	delete(d.uids, pod.name)
@@ -267,7 +268,6 @@ func (d *forkTest) restoreIntoNewCluster(backup string) {
 	d.must("restore", backup, "--yes")
 	for _, pod := range forkPods {
 		d.setClient(pod, nil)
-		delete(d.uids, pod.name)
 	}
 	d.watch("the fork", func() bool {
 		r, err := d.client.Restore(d.t.Context())
