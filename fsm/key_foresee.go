@@ -62,11 +62,29 @@ func (v *View) keysToGoWithout(c keyRequest, wanted uint32) uint32 {
 		free += h.usable()
 	}
 	short := max(0, int(wanted)-own-free)
-	awaitsDeposit := free == 0 && !v.IsAfterIzar()
-	if own == 0 && (awaitsDeposit || v.awaitsMoreKeys(r, holders, short)) {
+	if own == 0 && ((free == 0 && v.mayGetKeysLater(c.pool)) || v.awaitsMoreKeys(r, holders, short)) {
 		return 0
 	}
 	return uint32(short) //nolint:gosec // at most wanted
+}
+
+// mayGetKeysLater is false only from Izar on, and only if no key of the pool is paused or in
+// quarantine. A pod that starts without keys does not ask again, so such a validator would stay idle.
+func (v *View) mayGetKeysLater(pool uint32) bool {
+	if !v.IsAfterIzar() || pausedFreeKeys(v.txn, pool) > 0 {
+		return true
+	}
+	for a := range v.Allocations() {
+		if a.GetPool() == pool && a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
+			return true
+		}
+	}
+	for k := range v.QuarantinedWithoutPod() {
+		if PoolID(k) == pool {
+			return true
+		}
+	}
+	return false
 }
 
 // awaitsMoreKeys reports whether a pod without own keys waits, while it is short of this many. Its

@@ -116,6 +116,46 @@ func TestNoRequestWaitsForADepositAfterIzar(t *testing.T) {
 	require.False(t, r.View().IsEmptyPod(testPod("b", "1")), "a pod with keys needs a real lease")
 }
 
+func TestPodWaitsAfterIzarWhileAValidatorWaitsForIt(t *testing.T) {
+	t.Parallel()
+	for name, prepare := range map[string]func(*replica) (end func()){
+		"paused": func(r *replica) func() {
+			key := r.addFreeValidators(1)[0]
+			r.ask("b", "0", 1)
+			r.ok(&fsmpb.PauseSigning{Targets: targets(KeyTarget(key)), Reason: "why"})
+			r.free("b", proof(), 0)
+			return func() { r.ok(&fsmpb.ResumeSigning{Targets: targets(KeyTarget(key)), ConfirmStopped: true}) }
+		},
+		"without a proof": func(r *replica) func() {
+			r.addFreeValidators(1)
+			r.ask("a", "1", 1)
+			r.free("a", nil, 0)
+			return func() { r.free("a", proof(), 0) }
+		},
+		"imported": func(r *replica) func() {
+			key := r.addValidator(0, "", customer)
+			return func() { r.confirmKey(key) }
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newReplica(t)
+			end := prepare(r)
+			r.beginIzar()
+			askLater := func() Allocated {
+				r.askAfterIzar("b", "1", 2)
+				for range returnWindowMS / MaxTickMS {
+					r.ok(&fsmpb.Tick{ElapsedMs: MaxTickMS})
+				}
+				return r.askAfterIzar("b", "1", 2)
+			}
+			require.NotNil(t, askLater().Request)
+			end()
+			require.Len(t, askLater().Allocation.GetKeys(), 1)
+		})
+	}
+}
+
 func TestRestoreKeepsIzar(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)

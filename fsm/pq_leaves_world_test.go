@@ -24,7 +24,7 @@ var brokenLeafRules = map[string]brokenRule{
 	"absent keys stay away":    {"pq_leaves.go", "case v.MayLackLeaves(k):", "case false:"},
 	"exports commit leaves":    {"pq_move.go", "k.UsedLeaves = w.leavesForExport(old, c.GetLeafTime())", ""},
 	"restores keep the grant":  {"restore_pq.go", "k.Grant = discarded.GetGrant()", "k.Grant = nil"},
-	"restores keep its age":    {"restore_pq.go", "g.ClusterTimeMs += ", "g.ClusterTimeMs += 0 * "},
+	"restores keep its age":    {"restore_pq.go", "g.ClusterTimeMs += ", "_ = "},
 	"restores keep the leaves": {"restore_pq.go", "saved.GetUsedLeaves(), discarded.GetUsedLeaves()", "saved.GetUsedLeaves()"},
 }
 
@@ -69,6 +69,8 @@ type leafWorld struct {
 	// Otherwise it is within a slot. The cluster is lost only in histories without such clocks.
 	hasWrongClocks bool
 	offset         int64
+	// groupShare is the part of the clients that follow ERC-8570.
+	groupShare float64
 
 	validators [][]byte
 	// pods has the clients of each pod, and outside those of exported keys, by the validator.
@@ -85,8 +87,42 @@ type leafWorld struct {
 	counts      map[string]int
 }
 
+// rareLeafHistories need too many steps in the right order to be drawn.
+var rareLeafHistories = []func(*leafWorld){
+	func(w *leafWorld) { // A restore follows a clock that was ahead.
+		w.tick(100)
+		w.offset = 40
+		w.startPod("a")
+		w.offset = 0
+		w.tick(30)
+		w.restoreFrom(w.backups[0])
+		w.tick(7)
+		w.startPod("a")
+		w.tick(1)
+	},
+	func(w *leafWorld) { // A clock is behind after a restore that forgets an export.
+		w.exportKey(w.validators[0])
+		w.bringKeyBack(w.validators[0], 0, true)
+		w.restoreFrom(w.backups[0])
+		w.offset = -13
+		w.startPod("a")
+		w.startPod("b")
+		w.tick(1)
+	},
+	func(w *leafWorld) { // A validator returns without its key, which has skipped leaves.
+		w.exportKey(w.validators[0])
+		w.bringKeyBack(w.validators[0], 200, false)
+		w.startPod("a")
+		w.startPod("b")
+		w.tick(30)
+	},
+}
+
 func TestLeavesInAnyHistory(t *testing.T) {
 	t.Parallel()
+	for _, play := range rareLeafHistories {
+		play(newLeafWorld(t, 1))
+	}
 	counts := map[string]int{}
 	for seed := range uint64(240) {
 		for kind, n := range playLeaves(t, seed).counts {
@@ -98,7 +134,7 @@ func TestLeavesInAnyHistory(t *testing.T) {
 	}
 }
 
-func playLeaves(t *testing.T, seed uint64) *leafWorld {
+func newLeafWorld(t *testing.T, seed uint64) *leafWorld {
 	t.Helper()
 	w := &leafWorld{
 		t: t, r: newReplica(t), random: rand.New(rand.NewPCG(seed, 16)),
@@ -115,6 +151,13 @@ func playLeaves(t *testing.T, seed uint64) *leafWorld {
 	w.r.buildPQKey(w.validators[0], 0)
 	w.importOwnersKey(w.validators[1])
 	w.takeBackup()
+	return w
+}
+
+func playLeaves(t *testing.T, seed uint64) *leafWorld {
+	t.Helper()
+	w := newLeafWorld(t, seed)
+	w.groupShare = 0.25
 	steps := []func(){
 		w.start, w.start, w.start, w.start, w.start, w.replace, w.replace, w.sign, w.sign, w.sign, w.pass, w.pass, w.pass,
 		w.setClock, w.setClock, w.loseLeader, w.export, w.bringBack, w.bringBack, w.takeBackup, w.restore,
@@ -220,9 +263,12 @@ func (w *leafWorld) loseLeader() {
 
 func (w *leafWorld) anyPod() string { return []string{"a", "b"}[w.random.IntN(2)] }
 
-// start runs allocate in a pod whose volume is empty, as in a crash loop.
-func (w *leafWorld) start() {
-	pod := w.anyPod()
+func (w *leafWorld) anyValidator() []byte { return w.validators[w.random.IntN(len(w.validators))] }
+
+func (w *leafWorld) start() { w.startPod(w.anyPod()) }
+
+// startPod runs allocate in a pod whose volume is empty, as in a crash loop.
+func (w *leafWorld) startPod(pod string) {
 	delete(w.pods, pod)
 	if w.uids[pod] == "" {
 		w.uids[pod] = strconv.FormatUint(w.random.Uint64(), 10)
@@ -253,7 +299,7 @@ func (w *leafWorld) load(pod string, keys []PQDisclosure) {
 			continue
 		}
 		w.note("pod %s gets %x from leaf %d", pod, validator[:2], d.Used[len(d.Used)-1].GetLast()+1)
-		w.pods[pod][validator] = &leafClient{history: d.Used, usesGroups: w.random.IntN(4) == 0}
+		w.pods[pod][validator] = &leafClient{history: d.Used, usesGroups: w.random.Float64() < w.groupShare}
 	}
 	if w.random.IntN(2) == 0 {
 		w.sign()
@@ -271,8 +317,9 @@ func (w *leafWorld) replace() {
 	}
 }
 
-func (w *leafWorld) export() {
-	validator := w.validators[w.random.IntN(len(w.validators))]
+func (w *leafWorld) export() { w.exportKey(w.anyValidator()) }
+
+func (w *leafWorld) exportKey(validator []byte) {
 	view := w.r.View()
 	k := view.PQKeyOf(validator)
 	if view.Key(validator).GetState() != fsmpb.KeyState_KEY_STATE_FREE || view.MayLackLeaves(k) {
@@ -289,12 +336,14 @@ func (w *leafWorld) export() {
 	}
 }
 
-// bringBack imports an exported validator, sometimes without its post-quantum key. Its client may
-// have skipped leaves, as Lighthouse does after a crash.
 func (w *leafWorld) bringBack() {
-	validator := w.validators[w.random.IntN(len(w.validators))]
+	w.bringKeyBack(w.anyValidator(), 200*w.random.Uint32N(2), w.random.IntN(3) > 0)
+}
+
+// bringKeyBack imports an exported validator, whose client may have skipped leaves.
+func (w *leafWorld) bringKeyBack(validator []byte, skips uint32, withPQKey bool) {
 	if c := w.outside[string(validator)]; c != nil {
-		skipped := c.history[len(c.history)-1].GetLast() + 1 + uint32(w.random.IntN(2)*200)
+		skipped := c.history[len(c.history)-1].GetLast() + 1 + skips
 		c.history = mergeLeaves(c.history, []*fsmpb.LeafRange{{First: skipped, Last: skipped}})
 		w.tick(10)
 		w.stopped[string(validator)] = c.history
@@ -304,7 +353,7 @@ func (w *leafWorld) bringBack() {
 		w.r.importInto("", validator)
 		w.r.confirmKey(validator)
 	}
-	if history := w.stopped[string(validator)]; history != nil && w.random.IntN(3) > 0 {
+	if history := w.stopped[string(validator)]; history != nil && withPQKey {
 		w.note("%x returns", validator[:2])
 		c := importOfPQKey(validator, "", history...)
 		c.Key.Parameter = w.r.View().PQKeyOf(validator).GetParameter()
@@ -319,10 +368,7 @@ func (w *leafWorld) bringBack() {
 
 func (w *leafWorld) takeBackup() { w.backups = append(w.backups, w.r.View()) }
 
-// restore stops everything, as the confirmation demands. It takes a few slots.
 func (w *leafWorld) restore() {
-	clear(w.pods)
-	clear(w.uids)
 	backups := w.backups
 	if !w.hasWrongClocks && w.random.IntN(2) == 0 {
 		w.note("the cluster is lost")
@@ -330,9 +376,16 @@ func (w *leafWorld) restore() {
 		backups = backups[w.sinceImport:]
 		w.r = newReplicaOf(w.t, strconv.FormatUint(w.random.Uint64(), 10), FeatureLevel)
 	}
+	w.restoreFrom(backups[w.random.IntN(len(backups))])
+}
+
+// restoreFrom stops the pods, as the confirmation demands. It takes a few slots.
+func (w *leafWorld) restoreFrom(backup *View) {
 	w.note("restore")
+	clear(w.pods)
+	clear(w.uids)
 	w.passSlots(4)
-	w.r.restoreAndConfirm(backups[w.random.IntN(len(backups))])
+	w.r.restoreAndConfirm(backup)
 	for _, pod := range []string{"a", "b"} {
 		if w.r.View().Allocation("ns", pod) != nil {
 			w.r.free(pod, proof(), 0)

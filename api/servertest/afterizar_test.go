@@ -117,6 +117,15 @@ func TestPodWithoutValidatorsGetsALeaseAfterIzar(t *testing.T) {
 	require.Zero(t, h.node.View().Shortfall())
 }
 
+func TestPodWithoutTheRightToKeystoresIsNotSentToTheSignerAfterIzar(t *testing.T) {
+	t.Parallel()
+	h := seeded(t)
+	h.node.RaiseFeatureLevel()
+	h.beginIzar()
+	w := h.post(wire.AllocationRequest{Namespace: "default", Pod: "web", PodUID: "uid", Keys: 1}, "", withBearer(h.tokenOfPod("web")))
+	require.Contains(t, w.Body.String(), "remove :remote from its rule")
+}
+
 func TestLeavesNeedAConfirmedClock(t *testing.T) {
 	t.Parallel()
 	const noNode, stalled, synced, ahead = "no beacon node", "a stalled chain", "a running chain", "a later block"

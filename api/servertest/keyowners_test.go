@@ -2,6 +2,7 @@ package servertest
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"net/http"
 	"testing"
@@ -45,6 +46,10 @@ func TestKeyWithTheAddressOfAnotherPoolIsNamed(t *testing.T) {
 			}))
 		}
 
+		h.change(func(c *api.Config) { c.Validators.Beacon = &fakeBeacon{err: errors.New("down")} })
+		body := fmt.Sprintf(`{"operation":"import","pool":"a","pubkeys":["0x%x"]}`, pubkey)
+		require.Contains(h, h.admin(http.MethodPost, "/v1/key-checks", body, http.StatusOK).Body.String(), "not checked")
+
 		onChain := activeValidator()
 		onChain.WithdrawalCredentials = validator.CompoundingCredentials(protocol)
 		h.change(func(c *api.Config) { c.Validators.Beacon = &fakeBeacon{validator: onChain} })
@@ -63,9 +68,14 @@ func TestKeyWithTheAddressOfAnotherPoolIsNamed(t *testing.T) {
 
 		observe(protocol)
 		require.False(h, warns("move", "b"))
+		require.True(h, warns("move", "default"))
 		require.Contains(h, h.requireAttention("keys-in-wrong-pool")[0].Text, "pool b")
 		require.NotContains(h, h.requireAttention("keys-in-wrong-pool", h.ofPool("a"))[0].Text, "pool b")
 		putPool("b", protocol, mine)
 		h.requireAttention("")
+		h.propose(fsmpb.NewCommand(&fsmpb.PutPool{Name: "b", Settings: &fsmpb.PoolSettings{
+			Namespaces: []string{"b"}, External: true, AmountGwei: 32e9, WithdrawalAddress: protocol[:],
+		}}))
+		h.requireAttention("") // That pool has no fee recipient.
 	})
 }

@@ -14,10 +14,10 @@ import (
 // addOwners marks the keys that enter a pool although another pool has their withdrawal address.
 func (s *Service) addOwners(c *httpserver.Call, view *fsm.View, facts []conditions.Facts) {
 	owners := conditions.OwnersOf(view)
-	if !owners.AreSeveral() {
+	if len(owners) == 0 {
 		return
 	}
-	onChain := s.lookUpUnrecorded(c, view, facts)
+	onChain, err := s.lookUpUnrecorded(c, view, facts)
 	for i, f := range facts {
 		address := view.OwnerOf(f.Key)
 		if v := onChain[validator.PublicKey(f.Key.GetPubkey())]; v != nil {
@@ -25,17 +25,19 @@ func (s *Service) addOwners(c *httpserver.Call, view *fsm.View, facts []conditio
 				address = own[:]
 			}
 		}
-		entered := view.Pool(cmp.Or(f.Destination, view.PoolOf(f.Key)))
-		if owners.RightPool(entered, address) != nil {
+		facts[i].IsOwnerUnchecked = err != nil && view.CurrentCredentials(f.Key) == nil
+		entered := cmp.Or(f.Destination, view.PoolOf(f.Key))
+		if entered != fsm.NoPool && owners.RightPool(view.Pool(entered), address) != nil {
 			facts[i].OtherOwner = addressText(address)
 		}
 	}
 }
 
 // lookUpUnrecorded asks the beacon node for the validators whose credentials are not in the state
-// yet, as right after an import. It only logs a failure: the attention list reports such keys once
-// a beacon node has shown them.
-func (s *Service) lookUpUnrecorded(c *httpserver.Call, view *fsm.View, facts []conditions.Facts) foundValidators {
+// yet, as right after an import.
+func (s *Service) lookUpUnrecorded(
+	c *httpserver.Call, view *fsm.View, facts []conditions.Facts,
+) (foundValidators, error) {
 	var pubkeys []validator.PublicKey
 	for _, f := range facts {
 		if view.CurrentCredentials(f.Key) == nil {
@@ -43,7 +45,7 @@ func (s *Service) lookUpUnrecorded(c *httpserver.Call, view *fsm.View, facts []c
 		}
 	}
 	if s.cfg.Beacon == nil || len(pubkeys) == 0 {
-		return nil
+		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), beaconTimeout)
 	defer cancel()
@@ -51,5 +53,5 @@ func (s *Service) lookUpUnrecorded(c *httpserver.Call, view *fsm.View, facts []c
 	if err != nil {
 		c.Log().Warn("cannot check withdrawal addresses", "keys", len(pubkeys), "error", err)
 	}
-	return found
+	return found, err
 }

@@ -77,9 +77,12 @@ func (s *Service) checkRequest(c *httpserver.Call, r allocationBody) error {
 		return problem.BadField("shrink", "requires remoteSigner, because keystores cannot be taken back")
 	}
 	if by.RemoteKeysOnly && !r.RemoteSigner {
+		advice := "request keys with the remote signer (keysteward allocate --remote-signer)"
+		if r.PostQuantum || c.Node().View().IsAfterIzar() {
+			advice = "remove :remote from its rule there, or give it an operator's token for its pool"
+		}
 		return c.Deny("limits", problem.New(problem.Forbidden,
-			"pod %s may not get keystores, because of its role or the servers' --pods: "+
-				"request keys with the remote signer (keysteward allocate --remote-signer)", by.Name))
+			"pod %s may not get keystores, because of its role or the servers' --pods: %s", by.Name, advice))
 	}
 	if r.RemoteSigner && (r.Recipient != nil || r.SlashingProtection) {
 		return problem.BadField("remoteSigner",

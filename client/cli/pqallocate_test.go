@@ -133,6 +133,7 @@ func TestPostQuantumKeystoresOfPrysm(t *testing.T) {
 func (p *pqPod) requireNewLeavesEachTime() {
 	t := p.t
 	require.Contains(t, p.allocate("--post-quantum").out, "1 post-quantum keystore written")
+	require.True(t, p.cluster.PodHasPQKey(p.pubkey))
 	require.Len(t, p.keyFiles(), 4, "a keystore, its password and two caches")
 	require.Contains(t, p.clientOptions(), filepath.Join(p.out, "post-quantum", "keys"))
 	first, target := p.nextLeaf()
@@ -164,6 +165,7 @@ func (p *pqPod) requireStartWithoutLostCaches() {
 	got := p.allocate("--post-quantum")
 	require.Contains(p.t, got.err, "a validator cannot sign from Izar on")
 	require.Contains(p.t, got.out, "holds 1 key")
+	require.False(p.t, p.cluster.PodHasPQKey(p.pubkey), "status must name the pod")
 	require.Empty(p.t, p.keyFiles())
 	require.NoError(p.t, os.RemoveAll(p.cluster.CacheFolder))
 	require.NoError(p.t, os.Rename(away, p.cluster.CacheFolder))

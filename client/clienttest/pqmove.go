@@ -27,6 +27,11 @@ func (c *Cluster) BeginIzar() {
 	c.state.Must(fsmpb.NewCommand(&fsmpb.ObserveIzar{Izar: &fsmpb.Izar{Epoch: 1}}))
 }
 
+// PodHasPQKey reports whether the cluster assumes that a pod has the validator's post-quantum key.
+func (c *Cluster) PodHasPQKey(pubkey validator.PublicKey) bool {
+	return c.state.View().PQKeyOf(pubkey[:]).GetHolder() != nil
+}
+
 // HighestSigned returns the slot and the target epoch of a key's stored signing history.
 func (c *Cluster) HighestSigned(pubkey validator.PublicKey) (slot, target uint64) {
 	history := c.state.View().SigningHistory(pubkey[:])

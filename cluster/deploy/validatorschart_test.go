@@ -302,6 +302,12 @@ func TestProxyLeavesBuildersToClientsThatTakeOnlyFlags(t *testing.T) {
 	}
 }
 
+func TestProxyCanBeToldOfALoadBalancer(t *testing.T) {
+	t.Parallel()
+	proxy := validatorPod(t, "client=vero,keysteward.loadBalanced=true").InitContainers[0]
+	require.Equal(t, []corev1.EnvVar{{Name: "KEYSTEWARD_LOAD_BALANCED", Value: "true"}}, proxy.Env)
+}
+
 func TestValidatorsChartTakesSeveralBeaconNodes(t *testing.T) {
 	t.Parallel()
 	for client, want := range validatorClients {

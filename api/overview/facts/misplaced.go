@@ -49,7 +49,7 @@ func findMisplaced(view *fsm.View) (found []MisplacedKeys, visited int) {
 		}
 		present := view.PoolByID(fsm.PoolID(k))
 		right := owners.RightPool(present, view.OwnerOf(k))
-		if right == nil {
+		if right == nil || present == nil {
 			continue
 		}
 		pair := [2]uint32{present.GetId(), right.GetId()}

@@ -60,6 +60,8 @@ type Facts struct {
 	// OtherOwner is the validator's withdrawal address, if [Owners.RightPool] finds that the key
 	// does not belong in the pool that it enters.
 	OtherOwner string
+	// IsOwnerUnchecked means that no beacon node has answered for that check.
+	IsOwnerUnchecked bool
 	// Moving has the raw public keys of all keys that would move together.
 	Moving map[string]bool
 }
@@ -91,6 +93,9 @@ func (f Facts) list(report reportFunc) {
 	f.listSecret(report)
 	f.listPauses(report)
 	f.listIzar(report)
+	if f.IsOwnerUnchecked {
+		report(ownerUnchecked, "")
+	}
 	if f.OtherOwner != "" {
 		report(otherOwner, f.OtherOwner)
 	}

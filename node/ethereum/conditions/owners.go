@@ -26,15 +26,17 @@ func OwnersOf(view *fsm.View) Owners {
 func (o Owners) AreSeveral() bool { return len(o) > 1 }
 
 // RightPool returns the pool in which a validator with the withdrawal address belongs, if its fees
-// would go to another recipient in the present pool. Otherwise it returns nil. An address that no
-// pool has, as with Rocket Pool's validators, fits every pool.
+// would go to another recipient in the present pool, which is nil for the default one. Otherwise it
+// returns nil. An address that no pool with a fee recipient has, as with Rocket Pool's validators,
+// fits every pool.
 func (o Owners) RightPool(present *fsmpb.Pool, address []byte) *fsmpb.Pool {
 	paysAlike := func(p *fsmpb.Pool) bool {
 		return bytes.Equal(p.GetSettings().GetFeeRecipient(), present.GetSettings().GetFeeRecipient())
 	}
 	pools := o[string(address)]
-	if present == nil || len(address) == 0 || len(pools) == 0 || slices.ContainsFunc(pools, paysAlike) {
+	i := slices.IndexFunc(pools, func(p *fsmpb.Pool) bool { return len(p.GetSettings().GetFeeRecipient()) > 0 })
+	if len(address) == 0 || i < 0 || slices.ContainsFunc(pools, paysAlike) {
 		return nil
 	}
-	return pools[0]
+	return pools[i]
 }

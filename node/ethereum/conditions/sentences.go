@@ -194,6 +194,10 @@ var sentences = [conditionCount]sentence{
 				"which a staking protocol can fine as theft",
 		},
 	},
+	ownerUnchecked: {
+		code: "owner-unchecked", text: "the withdrawal address was not checked, because no beacon node has answered",
+		advice: "once one does, keysteward status says whether the address is another pool's",
+	},
 	derived: {
 		code: "derived", text: "the key is derived from the seed",
 		advice: "only an imported key has a secret of its own to erase",

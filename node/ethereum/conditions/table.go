@@ -88,6 +88,7 @@ const (
 	leavesPause
 	entersPause
 	otherOwner
+	ownerUnchecked
 	derived
 	onlyCopy
 	onlyCopyRetired
@@ -146,6 +147,7 @@ var table = [conditionCount][operationCount]Decision{
 	leavesPause:          {pass, pass, pass, pass, pass, pass, pass, pass, pass, warn, pass, pass},
 	entersPause:          {pass, pass, pass, pass, pass, pass, pass, pass, pass, warn, pass, pass},
 	otherOwner:           {pass, pass, pass, pass, pass, pass, pass, pass, warn, warn, pass, pass},
+	ownerUnchecked:       {pass, pass, pass, pass, pass, pass, pass, pass, warn, warn, pass, pass},
 	derived:              {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, deny},
 	onlyCopy:             {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, deny},
 	onlyCopyRetired:      {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, deny},

@@ -9,6 +9,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/duty"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/format"
+	"github.com/keysteward/keysteward/node/shell"
 )
 
 var KeystoreInClient = &Kind{
@@ -45,8 +46,9 @@ func clientKeystoreItem(h duty.Holder, found signer.KeystoreNote) Item {
 		Kind: KeystoreInClient, Scope: scope.Pool(h.Pool), Object: pod,
 		Title: "A validator client has keystores of pool " + h.Pool,
 		Text:  "The client of pod " + pod + danger,
-		Action: "Stop that validator client now. Delete its keystores of these keys, and start it again. " +
-			"Its proxy then gives it remote keys.",
+		Action: "Stop that validator client now. Move its keystores of the cluster's keys offline, and start it " +
+			"again. Its proxy then gives it remote keys.",
+		Command: "keysteward keys list --pool " + shell.Word(h.Pool),
 	}
 	if !found.OfOtherPool {
 		it.Scope = it.Scope.AlsoFor(scope.Holder(h))

@@ -3,6 +3,7 @@ package sidecars
 import (
 	"context"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -96,7 +97,8 @@ func (r *pqRun) write(ctx context.Context, a *kit.App, c *client.Client, s keyfo
 		m.Show("caches of post-quantum keys downloaded", i+1, len(r.keys))
 	}
 	if len(complete) < len(r.keys) {
-		if _, err := r.folder.KeepOnly(complete); err != nil {
+		_, err := r.folder.KeepOnly(complete)
+		if err := errors.Join(err, r.reportIncomplete(ctx, c)); err != nil {
 			return err
 		}
 	}
@@ -114,6 +116,22 @@ func (r *pqRun) write(ctx context.Context, a *kit.App, c *client.Client, s keyfo
 		Proposer:   clientconfig.Proposer{FeeRecipient: held.FeeRecipient, GasLimit: held.GasLimit},
 		Watermarks: watermarks, GenesisValidatorsRoot: [32]byte(root),
 	})
+}
+
+// reportIncomplete asks again without post-quantum keys, so that status names the pod until its
+// next start. The cluster would otherwise assume that the pod has all that it was given.
+func (r *pqRun) reportIncomplete(ctx context.Context, c *client.Client) error {
+	ctx, cancel := r.Limit(ctx)
+	defer cancel()
+	set, err := c.AllocateKeys(ctx, client.AllocateOptions{
+		Namespace: r.namespace, Pod: r.pod, PodUID: r.podUID, Pool: r.pool,
+		Keys: r.allocateFlags.keys, SlashingProtection: true,
+	}, nil)
+	if err != nil {
+		return fmt.Errorf("report that the pod lacks post-quantum keys: %w", err)
+	}
+	set.Zero()
+	return nil
 }
 
 func (r *pqRun) warn(cmd *cobra.Command) {

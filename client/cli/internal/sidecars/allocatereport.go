@@ -72,8 +72,7 @@ func (f *allocateFlags) reportLostKeys(cmd *cobra.Command, a wire.Allocation) {
 func (f *allocateFlags) reportIzar(cmd *cobra.Command, a wire.Allocation) {
 	switch {
 	case len(a.Keys) == 0:
-		kit.Warn(cmd, "this pod has no validator left, and from Izar on none can be bought: it starts without keys, "+
-			"and can be removed")
+		kit.Warn(cmd, "this pod has no validator left, and from Izar on none can be bought: it starts without keys")
 		return
 	case a.LostKeys > 0:
 		kit.Warn(cmd, format.Plural(a.LostKeys, "key")+" subtracted from --keys, because from Izar on no validator "+

@@ -88,6 +88,9 @@ keysteward:
     - https://keysteward-0.keysteward-peers.keysteward.svc.cluster.local:9000
     - https://keysteward-1.keysteward-peers.keysteward.svc.cluster.local:9000
     - https://keysteward-2.keysteward-peers.keysteward.svc.cluster.local:9000
+  # Set this if `signers` has only a load balancer. Otherwise `status` warns of a proxy that knows too
+  # few nodes.
+  loadBalanced: false
   # Has the CA of their certificates as ca.crt.
   caConfigMap: keysteward-ca
   # NAMESPACE/SECRET from which helm install and helm upgrade copy ca.crt, in place of caConfigMap.

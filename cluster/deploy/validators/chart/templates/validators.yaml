@@ -113,10 +113,16 @@ spec:
             {{- end }}
             - --health=:8210
           {{- $buildersFlag := get (dict "vero" "--builder-urls" "nimbus" "--payload-builder-url") .Values.client }}
-          {{- if and $buildersFlag (contains $buildersFlag (toJson .Values.extraArgs)) }}
-          # A variable, because a proxy before 0.13.0 would refuse the flag --own-builders.
+          {{- $hasOwnBuilders := and $buildersFlag (contains $buildersFlag (toJson .Values.extraArgs)) }}
+          {{- if or $hasOwnBuilders .Values.keysteward.loadBalanced }}
+          # Variables, because a proxy before 0.13.0 would refuse these flags.
           env:
+            {{- if $hasOwnBuilders }}
             - {name: KEYSTEWARD_OWN_BUILDERS, value: "true"}
+            {{- end }}
+            {{- if .Values.keysteward.loadBalanced }}
+            - {name: KEYSTEWARD_LOAD_BALANCED, value: "true"}
+            {{- end }}
           {{- end }}
           ports:
             - {name: proxy-health, containerPort: 8210}
