@@ -122,7 +122,7 @@ func TestPodWithoutTheRightToKeystoresIsNotSentToTheSignerAfterIzar(t *testing.T
 	h := seeded(t)
 	h.node.RaiseFeatureLevel()
 	h.beginIzar()
-	w := h.post(wire.AllocationRequest{Namespace: "default", Pod: "web", PodUID: "uid", Keys: 1}, "", withBearer(h.tokenOfPod("web")))
+	w := h.post(wire.AllocationRequest{Namespace: "staking", Pod: "web", PodUID: "uid", Keys: 1}, "", withBearer(h.tokenOfPod("web")))
 	require.Contains(t, w.Body.String(), "remove :remote from its rule")
 }
 
