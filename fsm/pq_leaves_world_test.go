@@ -25,7 +25,7 @@ var brokenLeafRules = map[string]brokenRule{
 	"exports commit leaves":    {"pq_move.go", "k.UsedLeaves = w.leavesForExport(old, c.GetLeafTime())", ""},
 	"restores keep the grant":  {"restore_pq.go", "k.Grant = discarded.GetGrant()", "k.Grant = nil"},
 	"restores keep its age":    {"restore_pq.go", "g.ClusterTimeMs += ", "_ = "},
-	"restores keep the leaves": {"restore_pq.go", "saved.GetUsedLeaves(), discarded.GetUsedLeaves()", "saved.GetUsedLeaves()"},
+	"restores keep the leaves": {"restore_pq.go", ", discarded.GetUsedLeaves()", ""},
 }
 
 const (
@@ -159,8 +159,9 @@ func playLeaves(t *testing.T, seed uint64) *leafWorld {
 	w := newLeafWorld(t, seed)
 	w.groupShare = 0.25
 	steps := []func(){
-		w.start, w.start, w.start, w.start, w.start, w.replace, w.replace, w.sign, w.sign, w.sign, w.pass, w.pass, w.pass,
-		w.setClock, w.setClock, w.loseLeader, w.export, w.bringBack, w.bringBack, w.takeBackup, w.restore,
+		w.start, w.start, w.start, w.start, w.start, w.replace, w.replace, w.sign, w.sign, w.sign,
+		w.pass, w.pass, w.pass, w.setClock, w.setClock, w.loseLeader,
+		w.export, w.bringBack, w.bringBack, w.takeBackup, w.restore,
 	}
 	for range 50 {
 		steps[w.random.IntN(len(steps))]()

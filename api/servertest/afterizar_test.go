@@ -122,7 +122,8 @@ func TestPodWithoutTheRightToKeystoresIsNotSentToTheSignerAfterIzar(t *testing.T
 	h := seeded(t)
 	h.node.RaiseFeatureLevel()
 	h.beginIzar()
-	w := h.post(wire.AllocationRequest{Namespace: "staking", Pod: "web", PodUID: "uid", Keys: 1}, "", withBearer(h.tokenOfPod("web")))
+	request := wire.AllocationRequest{Namespace: "staking", Pod: "web", PodUID: "uid", Keys: 1}
+	w := h.post(request, "", withBearer(h.tokenOfPod("web")))
 	require.Contains(t, w.Body.String(), "remove :remote from its rule")
 }
 

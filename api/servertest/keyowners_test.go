@@ -48,7 +48,8 @@ func TestKeyWithTheAddressOfAnotherPoolIsNamed(t *testing.T) {
 
 		h.change(func(c *api.Config) { c.Validators.Beacon = &fakeBeacon{err: errors.New("down")} })
 		body := fmt.Sprintf(`{"operation":"import","pool":"a","pubkeys":["0x%x"]}`, pubkey)
-		require.Contains(h, h.admin(http.MethodPost, "/v1/key-checks", body, http.StatusOK).Body.String(), "not checked")
+		unchecked := h.admin(http.MethodPost, "/v1/key-checks", body, http.StatusOK)
+		require.Contains(h, unchecked.Body.String(), "not checked")
 
 		onChain := activeValidator()
 		onChain.WithdrawalCredentials = validator.CompoundingCredentials(protocol)

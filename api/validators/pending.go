@@ -236,7 +236,8 @@ func endOfQuarantine(view *fsm.View, r *fsmpb.Request) string {
 func whyUnpaid(view *fsm.View, pool *fsmpb.Pool) string {
 	switch s := pool.GetSettings(); {
 	case view.IsAfterIzar():
-		return validator.IzarEnd + ", so the pod starts with the keys that there are, once no other pod's keys are expected"
+		return validator.IzarEnd + ", so the pod starts with the keys that there are, " +
+			"once no other pod's keys are expected"
 	case s.GetExternal():
 		return "another party pays for them; see keysteward keys generate"
 	case s.GetMaxKeys() > 0 && pool.GetCounted() >= uint64(s.GetMaxKeys()):

@@ -139,7 +139,8 @@ func (s *Service) filesOf(k *fsmpb.PQKey, used []*fsmpb.LeafRange) *pqfile.KeyFi
 		History: signinghistory.LeafKey{PublicKey: key.PublicKey},
 	}
 	for _, r := range used {
-		files.History.Used = append(files.History.Used, signinghistory.LeafRange{First: r.GetFirst(), Last: r.GetLast()})
+		files.History.Used = append(files.History.Used,
+			signinghistory.LeafRange{First: r.GetFirst(), Last: r.GetLast()})
 	}
 	if k.GetAccount() != nil {
 		files.Path = new(pq.PathOf(k))

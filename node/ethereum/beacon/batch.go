@@ -178,7 +178,8 @@ func (c *Controller) retire(
 		}
 		ended[e] = append(ended[e], k.GetPubkey())
 		if !fsm.IsIzarReason(e.reason) {
-			c.log.Warn("validator exited or slashed: key retired", "pubkey", validator.PublicKey(k.GetPubkey()).String(),
+			c.log.Warn("validator exited or slashed: key retired",
+				"pubkey", validator.PublicKey(k.GetPubkey()).String(),
 				"reason", e.reason, "status", e.status, "index", uint64(*v.Index), "was", k.GetState().String())
 		}
 	}

@@ -247,7 +247,9 @@ func (e *Exits) JustifiedEpoch(ctx context.Context, firstSlot uint64) (uint64, e
 
 // HeadSlot returns the slot of a synced beacon node's newest block.
 func (e *Exits) HeadSlot(ctx context.Context) (uint64, error) {
-	return beaconapi.AskSynced(ctx, e.nodes, func(_ *beaconapi.Client, head uint64) (uint64, error) { return head, nil })
+	return beaconapi.AskSynced(ctx, e.nodes, func(_ *beaconapi.Client, head uint64) (uint64, error) {
+		return head, nil
+	})
 }
 
 // PrevailingJustified returns the justified epoch that most beacon nodes show, or own if that is no

@@ -179,9 +179,10 @@ func stoppedItem(f *facts.Facts, pool duty.Group) Item {
 		IsStartUnknown: true,
 		Scope:          scope.Pool(pool.Pool),
 		Title:          "Pool " + pool.Pool + " has stopped attesting",
-		Text:           missing + " missing from the chain. Its validators are losing stake and will miss their block proposals.",
-		Action:         "Check that its pods run, and that their validator clients reach the signer and a synced beacon node.",
-		Command:        "keysteward assignments",
+		Text: missing + " missing from the chain. Its validators are losing stake " +
+			"and will miss their block proposals.",
+		Action:  "Check that its pods run, and that their validator clients reach the signer and a synced beacon node.",
+		Command: "keysteward assignments",
 	}
 }
 

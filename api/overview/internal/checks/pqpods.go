@@ -148,7 +148,8 @@ func prunedKeyNotes(f *facts.Facts, c *access.Caller) []string {
 		if !pq.SizeOf(k).IsPruned() || k.GetReplaced() {
 			continue
 		}
-		if validator := f.View.Key(k.GetPubkey()); validator.GetRetiredReason() == "" && c.HasPool(f.View.PoolOf(validator)) {
+		validator := f.View.Key(k.GetPubkey())
+		if validator.GetRetiredReason() == "" && c.HasPool(f.View.PoolOf(validator)) {
 			ends = append(ends, fsm.PQKeyEnd(k))
 		}
 	}

@@ -64,7 +64,7 @@ type layout interface {
 var layouts = map[keystore.Layout]layout{keystore.Lighthouse: lighthouse{}, keystore.Prysm: prysm{}}
 
 var whyNoLayout = map[keystore.Layout]string{
-	keystore.Teku:     "Teku signs only at leaves below the number of slots since Izar, and only within its beacon node",
+	keystore.Teku:     "Teku signs only at leaves below the number of slots since Izar",
 	keystore.Nimbus:   "Nimbus keeps its counter in a database that takes no import, and chooses a first leaf itself",
 	keystore.Lodestar: "no way is known to set Lodestar's counter",
 }

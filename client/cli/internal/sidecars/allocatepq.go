@@ -55,8 +55,10 @@ func (f *allocateFlags) beginPostQuantum(set *client.KeySet) (r *pqRun, err erro
 			continue
 		}
 		r.keys = append(r.keys, pqfolder.Key{
-			MovedPQKey:  &set.PostQuantum[len(r.keys)],
-			CacheHashes: map[leanxmss.Tree]string{leanxmss.XMSS: listed.XmssCacheSha256, leanxmss.VRF: listed.VrfCacheSha256},
+			MovedPQKey: &set.PostQuantum[len(r.keys)],
+			CacheHashes: map[leanxmss.Tree]string{
+				leanxmss.XMSS: listed.XmssCacheSha256, leanxmss.VRF: listed.VrfCacheSha256,
+			},
 		})
 	}
 	r.folder, err = pqfolder.At(f.out, keystore.Layout(f.layout))
