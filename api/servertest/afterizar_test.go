@@ -135,9 +135,13 @@ func TestLeavesNeedAConfirmedClock(t *testing.T) {
 		podSkew time.Duration
 		isGiven bool
 	}{
-		{noNode, 0, true}, {noNode, time.Minute, false}, {noNode, -time.Minute, false},
-		{stalled, 0, true}, {stalled, time.Minute, false},
-		{synced, time.Hour, true}, {ahead, 0, false},
+		{noNode, 0, true},
+		{noNode, time.Minute, false},
+		{noNode, -time.Minute, false},
+		{stalled, 0, true},
+		{stalled, time.Minute, false},
+		{synced, time.Hour, true},
+		{ahead, 0, false},
 	} {
 		t.Run(c.chain+" and "+c.podSkew.String(), func(t *testing.T) {
 			t.Parallel()
