@@ -1,7 +1,9 @@
 package fsm
 
 import (
+	"iter"
 	"slices"
+	"strings"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -62,26 +64,35 @@ func (v *View) keysToGoWithout(c keyRequest, wanted uint32) uint32 {
 		free += h.usable()
 	}
 	short := max(0, int(wanted)-own-free)
-	if own == 0 && ((free == 0 && v.mayGetKeysLater(c.pool)) || v.awaitsMoreKeys(r, holders, short)) {
+	if own == 0 && ((free == 0 && v.mayGetKeysLater(p, c.pool)) || v.awaitsMoreKeys(r, holders, short)) {
 		return 0
 	}
 	return uint32(short) //nolint:gosec // at most wanted
 }
 
-// mayGetKeysLater is false only from Izar on, and only if no key of the pool is paused or in
-// quarantine. A pod that starts without keys does not ask again, so such a validator would stay idle.
-func (v *View) mayGetKeysLater(pool uint32) bool {
-	if !v.IsAfterIzar() || pausedFreeKeys(v.txn, pool) > 0 {
+// mayGetKeysLater is false only from Izar on, and only if no key that the pod could get is paused or
+// in quarantine. A pod that starts without keys does not ask again, so that validator would stay idle.
+func (v *View) mayGetKeysLater(p *fsmpb.Pod, pool uint32) bool {
+	if !v.IsAfterIzar() {
 		return true
 	}
+	isAwaitedByOther := func(holder string) bool {
+		namespace, name, _ := strings.Cut(holder, "/")
+		return holder != p.FullName() && v.Request(namespace, name) != nil
+	}
 	for a := range v.Allocations() {
-		if a.GetPool() == pool && a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
+		isResting := a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING
+		if a.GetPool() == pool && isResting && !isAwaitedByOther(a.GetPod().FullName()) {
 			return true
 		}
 	}
-	for k := range v.QuarantinedWithoutPod() {
-		if PoolID(k) == pool {
-			return true
+	paused := rows(v.txn, tableKeys, indexPaused, poolKey(pool)...)
+	for _, keys := range []iter.Seq[*fsmpb.Key]{paused, v.QuarantinedWithoutPod()} {
+		for k := range keys {
+			hasStake := k.GetDepositCheck() != fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING
+			if PoolID(k) == pool && hasStake && !isAwaitedByOther(k.GetFormerHolder()) {
+				return true
+			}
 		}
 	}
 	return false

@@ -150,6 +150,11 @@ func TestPodWaitsAfterIzarWhileAValidatorWaitsForIt(t *testing.T) {
 				return r.askAfterIzar("b", "1", 2)
 			}
 			require.NotNil(t, askLater().Request)
+			if name == "paused" {
+				r.askAfterIzar("empty", "1", 1)
+				askLater()
+				require.Nil(t, r.askAfterIzar("empty", "1", 1).Request, "that key is for another pod")
+			}
 			end()
 			require.Len(t, askLater().Allocation.GetKeys(), 1)
 		})

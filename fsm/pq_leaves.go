@@ -69,7 +69,7 @@ func slotAbove(k *fsmpb.PQKey, end uint64) uint64 {
 func firstUnusedSlot(m *fsmpb.Meta, k *fsmpb.PQKey) uint64 {
 	end := usedEnd(k)
 	if g := k.GetGrant(); g != nil {
-		elapsedMs := uint64(max(0, clusterTimeOf(m)-g.GetClusterTimeMs())) //nolint:gosec // not negative
+		elapsedMs := uint64(max(0, clusterTimeOf(m)-g.GetClusterTimeMs()))
 		// The time can begin and end within a slot.
 		slots := min(elapsedMs/max(1, g.GetSlotMs()), maxLeafSlot) + 2
 		end = max(end, g.GetFirstLeaf()+maxSignedPerSlot*slots)

@@ -124,7 +124,7 @@ func TestPodWithoutTheRightToKeystoresIsNotSentToTheSignerAfterIzar(t *testing.T
 	h.beginIzar()
 	request := wire.AllocationRequest{Namespace: "staking", Pod: "web", PodUID: "uid", Keys: 1}
 	w := h.post(request, "", withBearer(h.tokenOfPod("web")))
-	require.Contains(t, w.Body.String(), "remove :remote from its rule")
+	require.Contains(t, w.Body.String(), "without :remote")
 }
 
 func TestLeavesNeedAConfirmedClock(t *testing.T) {

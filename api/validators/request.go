@@ -79,7 +79,7 @@ func (s *Service) checkRequest(c *httpserver.Call, r allocationBody) error {
 	if by.RemoteKeysOnly && !r.RemoteSigner {
 		advice := "request keys with the remote signer (keysteward allocate --remote-signer)"
 		if r.PostQuantum || c.Node().View().IsAfterIzar() {
-			advice = "remove :remote from its rule there, or give it an operator's token for its pool"
+			advice = "give it a rule there without :remote, as docs/start/izar.md describes"
 		}
 		return c.Deny("limits", problem.New(problem.Forbidden,
 			"pod %s may not get keystores, because of its role or the servers' --pods: %s", by.Name, advice))

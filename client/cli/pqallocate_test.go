@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/keysteward/keysteward/client/clienttest"
+	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/node/ethereum/leanxmss"
 	"github.com/keysteward/keysteward/node/ethereum/signinghistory"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -46,7 +47,7 @@ func newPQPod(t *testing.T, layout string) *pqPod {
 
 func (p *pqPod) args(more ...string) []string {
 	return append([]string{
-		"allocate", "--pod", "web-0", "--pod-uid", "uid", "--keys", "1", "--kdf", "fast", "--layout", p.layout,
+		"allocate", "--pod", "web-0", "--keys", "1", "--kdf", "fast", "--layout", p.layout,
 		"--out", p.out, "--slashing-protection", p.out + ".json",
 	}, more...)
 }
@@ -57,6 +58,14 @@ func (p *pqPod) allocate(more ...string) said {
 	p.cluster.Genesis = p.cluster.Genesis.Add(-12 * time.Second)
 	p.cluster.ChangeRecipient()
 	return at(p.cluster).completes(p.t, p.args(more...)...)
+}
+
+// emptyVolume keeps only the UID that allocate has generated.
+func (p *pqPod) emptyVolume() {
+	uid := p.read(keystore.PodUIDFile)
+	require.NoError(p.t, os.RemoveAll(p.out))
+	require.NoError(p.t, os.Mkdir(p.out, 0o700))
+	require.NoError(p.t, os.WriteFile(filepath.Join(p.out, keystore.PodUIDFile), []byte(uid), 0o600))
 }
 
 func (p *pqPod) keyFiles() []string {
@@ -106,7 +115,7 @@ func TestPostQuantumKeystoresOfLighthouse(t *testing.T) {
 	p.allocate("--post-quantum")
 	ofPod, _ := p.nextLeaf()
 	sh, out := at(p.cluster), filepath.Join(t.TempDir(), "export")
-	sh.completes(t, "release", "--pod", "web-0", "--pod-uid", "uid")
+	sh.completes(t, "release", "--pod", "web-0", "--pod-uid", p.cluster.Allocation("default", "web-0").PodUID)
 	sh.completes(t, exportTo(out, p.pubkey)...)
 	_, history := readExportedKey(t, out)
 	require.GreaterOrEqual(t, history.Used.End(), ofPod+16, "an export clears the leaves of pods")
@@ -126,7 +135,7 @@ func TestPostQuantumKeystoresOfPrysm(t *testing.T) {
 		require.Contains(t, p.allocate("--post-quantum").err, "no validator left")
 		require.Empty(t, p.keyFiles())
 		require.NotContains(t, p.clientOptions(), "xmss")
-		require.NoError(t, os.RemoveAll(p.out))
+		p.emptyVolume()
 	}
 }
 
@@ -140,7 +149,7 @@ func (p *pqPod) requireNewLeavesEachTime() {
 	require.GreaterOrEqual(t, first, uint64(32768+16*101))
 	require.Equal(t, (first-32768)/16/32, target)
 
-	require.NoError(t, os.RemoveAll(p.out))
+	p.emptyVolume()
 	p.allocate("--post-quantum")
 	second, _ := p.nextLeaf()
 	require.GreaterOrEqual(t, second, first+16)

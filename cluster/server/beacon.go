@@ -132,11 +132,12 @@ func (o *options) beaconExits(view func() *fsm.View) (*beacon.Exits, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.Timeout, cfg.View = submitTimeout, view
+	cfg.Timeout = submitTimeout
 	e, err := beacon.NewExits(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("--beacon-api: %w", err)
 	}
+	e.FollowState(view)
 	return e, nil
 }
 
@@ -170,12 +171,16 @@ func (o *options) addBeaconToDeposits(d *deposits.Config, view func() *fsm.View)
 	if err != nil {
 		return err
 	}
-	cfg.View = view
 	if !o.deposits.indexAll {
-		d.Beacon, err = beacon.NewDeposits(cfg)
+		finalized, err := beacon.NewDeposits(cfg)
+		if err != nil {
+			return err
+		}
+		finalized.FollowState(view)
+		d.Beacon = finalized
 	}
-	if err != nil || !o.deposits.mayLackDepositEvents() {
-		return err
+	if !o.deposits.mayLackDepositEvents() {
+		return nil
 	}
 	// Lookups in the head state get their own reader, so that their failovers do not change the
 	// order in which d.Beacon tries the beacon nodes.
@@ -183,6 +188,7 @@ func (o *options) addBeaconToDeposits(d *deposits.Config, view func() *fsm.View)
 	if err != nil {
 		return err
 	}
+	head.FollowState(view)
 	d.HeadValidators = head.HeadValidators
 	if cfg.Network.Name != networkCustom {
 		d.HeadMemory = time.Hour // The genesis state of a public network never changes.

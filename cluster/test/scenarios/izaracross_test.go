@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"syscall"
 	"testing"
 	"time"
@@ -240,7 +239,7 @@ func (d *forkTest) awaitRetirements() {
 			if err != nil || k.RetiredReason != want[i] {
 				return false
 			}
-			assert.Equal(d.t, strconv.Itoa(i), fmt.Sprint(*k.ValidatorIndex))
+			assert.EqualValues(d.t, i, *k.ValidatorIndex)
 		}
 		return true
 	})

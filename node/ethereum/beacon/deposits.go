@@ -27,6 +27,7 @@ const bridgeEpochs = 2048
 // the beacon node cannot list deposits. Deposits is not safe for concurrent use, and each series of
 // reads must begin with FinalBlock.
 type Deposits struct {
+	stateSource
 	nodes *beaconapi.Nodes
 	// client is the beacon node that the last FinalBlock call has checked.
 	client *beaconapi.Client
@@ -160,7 +161,7 @@ func readValidators(
 }
 
 func (d *Deposits) validators(ctx context.Context, keys []validator.PublicKey) ([]validator.DepositData, error) {
-	if view := keystate.ViewOf(d.client.Config); keystate.IsAfterIzar(view) {
+	if view := d.view(); keystate.IsAfterIzar(view) {
 		return stakesAfterIzar(ctx, d.client, view, keys)
 	}
 	a, err := readValidators(ctx, d.client, beaconapi.StateFinalized, keys)
@@ -211,7 +212,7 @@ func (d *Deposits) HeadValidators(
 ) (genesis []validator.DepositData, others []validator.PublicKey, err error) {
 	var found []headValidator
 	err = d.nodes.Try(ctx, func(c *beaconapi.Client) (err error) {
-		found, err = readHeadValidators(ctx, c, keys)
+		found, err = d.readHeadValidators(ctx, c, keys)
 		return err
 	})
 	if err != nil {
@@ -236,11 +237,11 @@ type headValidator struct {
 	sinceGenesis bool
 }
 
-func readHeadValidators(
+func (d *Deposits) readHeadValidators(
 	ctx context.Context, c *beaconapi.Client, keys []validator.PublicKey,
 ) (found []headValidator, err error) {
 	// From Izar on, a BLS key finds nothing, and some beacon nodes refuse it.
-	if err := c.CheckNetwork(ctx); err != nil || keystate.IsAfterIzar(keystate.ViewOf(c.Config)) {
+	if err := c.CheckNetwork(ctx); err != nil || keystate.IsAfterIzar(d.view()) {
 		return nil, err
 	}
 	for batch := range slices.Chunk(keys, c.Config.Batch) {
@@ -304,7 +305,7 @@ func (e pendingEntry) Data() (validator.DepositData, error) {
 // received.
 func (d *Deposits) Pending(ctx context.Context, each func(validator.DepositData)) error {
 	const path = "/eth/v1/beacon/states/finalized/pending_deposits"
-	if keystate.IsAfterIzar(keystate.ViewOf(d.client.Config)) { // The fork has refunded the queue.
+	if keystate.IsAfterIzar(d.view()) { // The fork has refunded the queue.
 		return nil
 	}
 	_, err := beaconapi.ReadList(ctx, d.client, path, func(entry pendingEntry) error {

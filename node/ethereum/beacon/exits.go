@@ -27,6 +27,7 @@ const NotScheduled = uint64(beaconapi.FarFuture)
 
 // Exits reads validators and submits their voluntary exits.
 type Exits struct {
+	stateSource
 	nodes *beaconapi.Nodes
 	// rules caches the chain's rules, which never change.
 	rules atomic.Pointer[Rules]
@@ -86,7 +87,7 @@ func (e *Exits) Lookup(
 		func(c *beaconapi.Client, head uint64) (map[validator.PublicKey]*Validator, error) {
 			found := make(map[validator.PublicKey]*Validator, len(pubkeys))
 			for batch := range slices.Chunk(pubkeys, c.Config.Batch) {
-				if err := addValidators(ctx, c, batch, found); err != nil {
+				if err := e.addValidators(ctx, c, batch, found); err != nil {
 					return nil, err
 				}
 			}
@@ -106,16 +107,18 @@ func (e *Exits) Lookup(
 
 // readValidator reads one validator from the head state. It returns nil if the chain does not know
 // the key.
-func readValidator(ctx context.Context, c *beaconapi.Client, pubkey validator.PublicKey) (*Validator, error) {
+func (e *Exits) readValidator(
+	ctx context.Context, c *beaconapi.Client, pubkey validator.PublicKey,
+) (*Validator, error) {
 	found := make(map[validator.PublicKey]*Validator)
-	err := addValidators(ctx, c, []validator.PublicKey{pubkey}, found)
+	err := e.addValidators(ctx, c, []validator.PublicKey{pubkey}, found)
 	return found[pubkey], err
 }
 
-func addValidators(
+func (e *Exits) addValidators(
 	ctx context.Context, c *beaconapi.Client, pubkeys []validator.PublicKey, found map[validator.PublicKey]*Validator,
 ) error {
-	all, err := keystate.Validators(ctx, c, keystate.ViewOf(c.Config), beaconapi.StateHead, pubkeys)
+	all, err := keystate.Validators(ctx, c, e.view(), beaconapi.StateHead, pubkeys)
 	if err != nil {
 		return err
 	}

@@ -34,9 +34,9 @@ func (e *Exits) IncomingOf(ctx context.Context, keys []*fsmpb.Key) (map[validato
 			var deposits map[validator.PublicKey]uint64
 			var depositsErr error
 			var reading sync.WaitGroup
-			reading.Go(func() { deposits, depositsErr = sumDeposits(ctx, c, keys) })
+			reading.Go(func() { deposits, depositsErr = e.sumDeposits(ctx, c, keys) })
 			all := make(map[validator.PublicKey]Incoming)
-			err := addSources(ctx, c, keys, all)
+			err := e.addSources(ctx, c, keys, all)
 			reading.Wait()
 			for pubkey, gwei := range deposits {
 				all[pubkey] = Incoming{DepositsGwei: gwei, Sources: all[pubkey].Sources}
@@ -45,9 +45,11 @@ func (e *Exits) IncomingOf(ctx context.Context, keys []*fsmpb.Key) (map[validato
 		})
 }
 
-func sumDeposits(ctx context.Context, c *beaconapi.Client, keys []*fsmpb.Key) (map[validator.PublicKey]uint64, error) {
+func (e *Exits) sumDeposits(
+	ctx context.Context, c *beaconapi.Client, keys []*fsmpb.Key,
+) (map[validator.PublicKey]uint64, error) {
 	sums := make(map[validator.PublicKey]uint64, len(keys))
-	if keystate.IsAfterIzar(keystate.ViewOf(c.Config)) { // The fork has refunded the queue.
+	if keystate.IsAfterIzar(e.view()) { // The fork has refunded the queue.
 		return sums, nil
 	}
 	for _, k := range keys {
@@ -65,10 +67,10 @@ func sumDeposits(ctx context.Context, c *beaconapi.Client, keys []*fsmpb.Key) (m
 
 // addSources adds the source validators of pending consolidations to all. It leaves out slashed
 // validators, because the chain drops their consolidations.
-func addSources(
+func (e *Exits) addSources(
 	ctx context.Context, c *beaconapi.Client, keys []*fsmpb.Key, all map[validator.PublicKey]Incoming,
 ) error {
-	byIndex, err := keysByIndex(ctx, c, keys)
+	byIndex, err := e.keysByIndex(ctx, c, keys)
 	if err != nil || len(byIndex) == 0 {
 		return err
 	}
@@ -105,7 +107,11 @@ func addSources(
 
 // keysByIndex asks the beacon node only about the keys whose validator index the cluster has not
 // recorded yet.
-func keysByIndex(ctx context.Context, c *beaconapi.Client, keys []*fsmpb.Key) (map[uint64]validator.PublicKey, error) {
+func (e *Exits) keysByIndex(
+	ctx context.Context,
+	c *beaconapi.Client,
+	keys []*fsmpb.Key,
+) (map[uint64]validator.PublicKey, error) {
 	byIndex := make(map[uint64]validator.PublicKey, len(keys))
 	var unknown []validator.PublicKey
 	for _, k := range keys {
@@ -117,7 +123,7 @@ func keysByIndex(ctx context.Context, c *beaconapi.Client, keys []*fsmpb.Key) (m
 	}
 	found := make(map[validator.PublicKey]*Validator)
 	for batch := range slices.Chunk(unknown, c.Config.Batch) {
-		if err := addValidators(ctx, c, batch, found); err != nil {
+		if err := e.addValidators(ctx, c, batch, found); err != nil {
 			return nil, err
 		}
 	}

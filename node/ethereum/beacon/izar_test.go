@@ -66,7 +66,7 @@ func TestValidatorsAreFollowedAcrossIzar(t *testing.T) {
 			require.NoError(t, controller.scanKeys(t.Context(), c))
 			require.Equal(t, []string{"", fsm.RetiredConsolidated, fsm.RetiredUnregistered},
 				[]string{c.reason(keys[0]), c.reason(keys[1]), c.reason(keys[2])})
-			require.EqualValues(t, 64e9, c.View().Key(keys[0]).GetEffectiveBalanceGwei())
+			require.Equal(t, uint64(64e9), c.View().Key(keys[0]).GetEffectiveBalanceGwei())
 			require.Equal(t, bytes.Repeat([]byte{9}, 40), c.View().PQValidator(keys[0]).GetIzarKey().GetPublicKey())
 
 			c.proposals()
@@ -96,12 +96,13 @@ func TestStakeIsFoundByItsBLSKeyAfterIzar(t *testing.T) {
 			t.Parallel()
 			c, keys, s, _ := acrossIzar(t, dialect, 2, 1)
 			c.beginIzar()
-			exits, err := NewExits(beaconapi.Config{URL: s.URL, Network: testNetwork, View: c.View, HTTP: s.Client()})
+			exits, err := NewExits(beaconapi.Config{URL: s.URL, Network: testNetwork, HTTP: s.Client()})
 			require.NoError(t, err)
+			exits.FollowState(c.View)
 			v, err := exits.Validator(t.Context(), validator.PublicKey(keys[0]))
 			require.NoError(t, err)
 			require.Equal(t, bytes.Repeat([]byte{9}, 40), v.Izar.Key)
-			require.EqualValues(t, validator.MaxIzarGwei, v.Izar.MaxEffectiveGwei)
+			require.Equal(t, validator.MaxIzarGwei, v.Izar.MaxEffectiveGwei)
 		})
 	}
 }

@@ -48,7 +48,7 @@ func (e *Exits) Judge(ctx context.Context, r Request) (Verdict, error) {
 		if err != nil {
 			return Verdict{}, err
 		}
-		found, err := effectOf(ctx, c, r, clock, head)
+		found, err := e.effectOf(ctx, c, r, clock, head)
 		if found.Kind != accepted && (r.Passed.IsZero() || head < clock.SlotAt(r.Passed)) {
 			return Verdict{Kind: fsmpb.Verdict_VERDICT_AWAITED}, err
 		}
@@ -59,11 +59,11 @@ func (e *Exits) Judge(ctx context.Context, r Request) (Verdict, error) {
 	})
 }
 
-func effectOf(
+func (e *Exits) effectOf(
 	ctx context.Context, c *beaconapi.Client, r Request, clock beaconapi.Clock, head uint64,
 ) (Verdict, error) {
 	op := r.GetOperation()
-	v, err := readValidator(ctx, c, validator.PublicKey(op.GetPubkey()))
+	v, err := e.readValidator(ctx, c, validator.PublicKey(op.GetPubkey()))
 	if err != nil || v == nil {
 		return verdict(ignored, "it has no such validator"), err
 	}
@@ -83,7 +83,7 @@ func effectOf(
 	case op.GetKind() == fsmpb.StakeOperation_KIND_EXIT:
 		return verdict(accepted, "the validator exits in epoch %d", v.ExitEpoch), nil
 	}
-	return effectOfConsolidation(ctx, c, r, v, epoch)
+	return e.effectOfConsolidation(ctx, c, r, v, epoch)
 }
 
 // effectOfWithdrawal evaluates a partial withdrawal. age is the number of epochs since its
@@ -109,10 +109,10 @@ func effectOfWithdrawal(
 }
 
 // effectOfConsolidation evaluates a consolidation whose source validator has an exit epoch.
-func effectOfConsolidation(
+func (e *Exits) effectOfConsolidation(
 	ctx context.Context, c *beaconapi.Client, r Request, source *Validator, epoch uint64,
 ) (Verdict, error) {
-	target, err := readValidator(ctx, c, validator.PublicKey(r.GetOperation().GetTarget()))
+	target, err := e.readValidator(ctx, c, validator.PublicKey(r.GetOperation().GetTarget()))
 	if err != nil || target == nil {
 		return verdict(ignored, "it has no such target"), err
 	}

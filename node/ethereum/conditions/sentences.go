@@ -196,7 +196,7 @@ var sentences = [conditionCount]sentence{
 	},
 	ownerUnchecked: {
 		code: "owner-unchecked", text: "the withdrawal address was not checked, because no beacon node has answered",
-		advice: "once one does, keysteward status says whether the address is another pool's",
+		advice: "once one does, check with keysteward keys show that the address is not another pool's",
 	},
 	derived: {
 		code: "derived", text: "the key is derived from the seed",

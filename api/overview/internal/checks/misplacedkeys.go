@@ -15,7 +15,7 @@ var KeysInWrongPool = &Kind{
 	Code: "keys-in-wrong-pool", Severity: warning, Area: wire.AreaKeys,
 	Alert: generalAlert, Runbook: "fees-go-to-another-address",
 	When:  "a key's withdrawal address is that of another pool, which has another fee recipient",
-	Notes: []string{"The pool `default` is not checked."},
+	Notes: []string{"Keys of the pool `default` are not checked, nor addresses of pools without a fee recipient."},
 }
 
 var misplacedKeys = Check{Kinds: []*Kind{KeysInWrongPool}, Find: misplacedItems}

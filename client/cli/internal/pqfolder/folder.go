@@ -170,7 +170,7 @@ func (f Folder) CheckSpace(keys []Key) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("measure the free space of %s: %w", f.dir, err)
-	case uint64(needed) > free: //nolint:gosec // not negative
+	case uint64(needed) > free:
 		return fmt.Errorf("%s has %.1f MiB free, but the caches of the pod's post-quantum keys need %.1f MiB: "+
 			"enlarge the volume by 13 MiB for each key", f.dir, float64(free)/mebibyte, float64(needed)/mebibyte)
 	}

@@ -3,11 +3,11 @@ package sidecars
 import (
 	"context"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -99,9 +99,11 @@ func (r *pqRun) write(ctx context.Context, a *kit.App, c *client.Client, s keyfo
 		m.Show("caches of post-quantum keys downloaded", i+1, len(r.keys))
 	}
 	if len(complete) < len(r.keys) {
-		_, err := r.folder.KeepOnly(complete)
-		if err := errors.Join(err, r.reportIncomplete(ctx, c)); err != nil {
+		if _, err := r.folder.KeepOnly(complete); err != nil {
 			return err
+		}
+		if err := r.reportIncomplete(ctx, c); err != nil {
+			r.obstacles = append(r.obstacles, err.Error())
 		}
 	}
 	r.keys = complete
@@ -123,14 +125,15 @@ func (r *pqRun) write(ctx context.Context, a *kit.App, c *client.Client, s keyfo
 // reportIncomplete asks again without post-quantum keys, so that status names the pod until its
 // next start. The cluster would otherwise assume that the pod has all that it was given.
 func (r *pqRun) reportIncomplete(ctx context.Context, c *client.Client) error {
-	ctx, cancel := r.Limit(ctx)
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
+	held := r.set.Allocation
 	set, err := c.AllocateKeys(ctx, client.AllocateOptions{
-		Namespace: r.namespace, Pod: r.pod, PodUID: r.podUID, Pool: r.pool,
+		Namespace: held.Namespace, Pod: held.Pod, PodUID: held.PodUID, Pool: r.pool,
 		Keys: r.allocateFlags.keys, SlashingProtection: true,
 	}, nil)
 	if err != nil {
-		return fmt.Errorf("report that the pod lacks post-quantum keys: %w", err)
+		return fmt.Errorf("status will not show that: %w", err)
 	}
 	set.Zero()
 	return nil

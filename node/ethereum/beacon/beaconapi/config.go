@@ -10,7 +10,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/outside"
 )
@@ -48,9 +47,6 @@ type Config struct {
 	// Transactions returns the transactions of the execution block with this hash. It is optional:
 	// without it, the watcher cannot tell whether a builder has paid for a block.
 	Transactions func(ctx context.Context, blockHash [32]byte) ([]Transaction, error)
-	// View returns the cluster's state, by which validators are found from the Izar fork on. It is
-	// optional, and the controllers use their session's instead.
-	View func() *fsm.View
 	// HTTP is optional.
 	HTTP *http.Client
 	// Logger and Metrics are optional.

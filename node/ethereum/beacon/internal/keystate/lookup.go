@@ -32,14 +32,6 @@ func NewAnswer() Answer {
 	}
 }
 
-// ViewOf returns the state of a configuration, or nil.
-func ViewOf(cfg beaconapi.Config) *fsm.View {
-	if cfg.View == nil {
-		return nil
-	}
-	return cfg.View()
-}
-
 // IsAfterIzar is false for a nil view.
 func IsAfterIzar(view *fsm.View) bool { return view != nil && view.IsAfterIzar() }
 
