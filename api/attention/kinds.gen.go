@@ -236,7 +236,7 @@ var (
 		alert: "KeystewardNeedsAttention", runbook: "fees-go-to-another-address",
 		when: "a key's withdrawal address is that of another pool, which has another fee recipient",
 		notes: []string{
-			"The pool `default` is not checked.",
+			"Keys of the pool `default` are not checked, nor addresses of pools without a fee recipient.",
 		},
 	})
 	KeysLackCopies = declare(Kind{
