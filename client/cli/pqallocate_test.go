@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/keysteward/keysteward/client/cli/internal/keyfolder"
 	"github.com/keysteward/keysteward/client/clienttest"
-	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/node/ethereum/leanxmss"
 	"github.com/keysteward/keysteward/node/ethereum/signinghistory"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -62,10 +62,10 @@ func (p *pqPod) allocate(more ...string) said {
 
 // emptyVolume keeps only the UID that allocate has generated.
 func (p *pqPod) emptyVolume() {
-	uid := p.read(keystore.PodUIDFile)
+	uid := p.read(keyfolder.ClaimFile)
 	require.NoError(p.t, os.RemoveAll(p.out))
 	require.NoError(p.t, os.Mkdir(p.out, 0o700))
-	require.NoError(p.t, os.WriteFile(filepath.Join(p.out, keystore.PodUIDFile), []byte(uid), 0o600))
+	require.NoError(p.t, os.WriteFile(filepath.Join(p.out, keyfolder.ClaimFile), []byte(uid), 0o600))
 }
 
 func (p *pqPod) keyFiles() []string {
