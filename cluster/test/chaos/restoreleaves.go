@@ -11,12 +11,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ethereum/go-ethereum/common"
 	"github.com/google/uuid"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/cluster/await"
 	"github.com/keysteward/keysteward/cluster/local"
+	"github.com/keysteward/keysteward/cluster/test/chaos/ledger"
 	"github.com/keysteward/keysteward/cluster/test/internal/leafjudge"
 	"github.com/keysteward/keysteward/node/ethereum/leanxmss"
 	"github.com/keysteward/keysteward/node/ethereum/pqfile"
@@ -53,7 +55,8 @@ type leafPod struct {
 }
 
 // prepare imports a validator with a real pruned key.
-func (p *leafPod) prepare(ctx context.Context, chainID uint64) error {
+func (p *leafPod) prepare(ctx context.Context, nodes *local.Nodes) error {
+	chainID := ledger.ChainOf(nodes).ChainID
 	secret, secretErr := validator.SecretKeyFromBytes(append(make([]byte, 30), 1, 0))
 	seed, seedErr := leanxmss.AccountSeedFromBytes(bytes.Repeat([]byte(rand.Text()), 3)[:leanxmss.SeedLength])
 	if err := errors.Join(secretErr, seedErr); err != nil {
@@ -76,6 +79,7 @@ func (p *leafPod) prepare(ctx context.Context, chainID uint64) error {
 	files := pqfile.KeyFiles{ChainID: chainID, Key: key, Registration: &pqfile.Request{
 		Pubkey: pubkey, PublicKey: key.PublicKey, VRFRoot: key.VRFRoot, Proof: proof,
 	}}
+	files.GenesisValidatorsRoot = common.HexToHash(nodes.Beacon().GenesisValidatorsRoot)
 	files.History.PublicKey = key.PublicKey
 	return p.repeat(ctx, "import of a post-quantum key", func() error {
 		_, err := p.operator.Pool(leafPool).Put(ctx, wire.PoolSpec{
@@ -85,8 +89,11 @@ func (p *leafPod) prepare(ctx context.Context, chainID uint64) error {
 		if err := errors.Join(err, importAndConfirm(ctx, p.operator, leafPool, secret)); err != nil {
 			return err
 		}
-		_, err = p.operator.ImportPQKeys(ctx, []client.MovedPQKey{{KeyFiles: files, Seed: seed}}, false)
-		return errors.Join(err,
+		results, err := p.operator.ImportPQKeys(ctx, []client.MovedPQKey{{KeyFiles: files, Seed: seed}}, false)
+		if err != nil || results[0].Refusal != "" {
+			return errors.Join(err, fmt.Errorf("not imported: %+v", results))
+		}
+		return errors.Join(
 			p.operator.PutPQCache(ctx, key, leanxmss.XMSS, p.built.XMSS.Bytes()),
 			p.operator.PutPQCache(ctx, key, leanxmss.VRF, p.built.VRF.Bytes()),
 			p.operator.PutPQTrees(ctx, pubkey, key, proof))

@@ -15,7 +15,6 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/cluster/await"
 	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
-	"github.com/keysteward/keysteward/cluster/test/chaos/ledger"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/sleep"
 )
@@ -109,7 +108,7 @@ func (x *restoreRound) run(ctx context.Context) error {
 	if err := x.custody.prepare(ctx); err != nil {
 		return err
 	}
-	if err := x.leaves.prepare(ctx, ledger.ChainOf(x.cluster.Nodes).ChainID); err != nil {
+	if err := x.leaves.prepare(ctx, x.cluster.Nodes); err != nil {
 		return err
 	}
 	if err := x.repeat(ctx, "backup", func() error {
