@@ -85,7 +85,8 @@ func TestMoveNamesThePodThatLosesAKey(t *testing.T) {
 	sh.prints(t, "allocate --remote-signer --layout teku --pod p --pool acme --keys 3 --out "+t.TempDir())
 	sh.prints(t, "pause --pool acme --reason why")
 	require.Regexp(t,
-		"^warning: .*pod default/p loses .*\nwarning: .*the pause of pool acme no longer applies.*\n$",
+		"^warning: .*pod default/p loses .*\nwarning: .*the pause of pool acme no longer applies.*\n"+
+			"warning: .*withdrawal address of another pool.*\n$",
 		sh.warns(t, "keys move --pool default "+keys[0]))
 
 	person := sh
