@@ -141,7 +141,10 @@ func EndsValidator(op *fsmpb.StakeOperation) bool {
 // cluster has ordered that. An exit that was signed more than a day ago is no order: its file may
 // have leaked.
 func (w keyTxn) recordUnorderedExit(old, k *fsmpb.Key) {
-	begins := old.GetValidatorStatus() != "" && !HasExitEpoch(old) && HasExitEpoch(k)
+	// An idle key that no beacon node has shown yet may have exited long ago.
+	wasRunning := old.GetValidatorStatus() != "" || k.GetHolder() != nil ||
+		k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED
+	begins := wasRunning && !HasExitEpoch(old) && HasExitEpoch(k)
 	isInUse := k.GetRetiredReason() == "" && !IsQuarantinedSinceImport(k)
 	if !begins || !isInUse || isSlashedAndInUse(k) || !w.follows(unorderedExitsAreRecorded) {
 		return

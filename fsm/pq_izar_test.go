@@ -186,6 +186,20 @@ func TestOnlyUnorderedExitsAreRecorded(t *testing.T) {
 	require.Equal(t, []int{1, 2}, []int{records, objects})
 }
 
+func TestExitBeforeTheFirstScanCountsOnlyForAKeyOfAPod(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	r.addFreeKeys(2)
+	r.ask("a", "1", 1)
+	for i, key := range pubkeys(0, 2) {
+		r.ok(&fsmpb.ObserveValidators{Validators: []*fsmpb.Validator{
+			{Pubkey: key, Index: uint64(i), Status: "exited_unslashed"},
+		}})
+	}
+	_, objects := r.countRecords(auditaction.KeyUnorderedExit)
+	require.Equal(t, 1, objects)
+}
+
 func TestPodStartsWithoutAKeyThatHasEnded(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
