@@ -91,6 +91,9 @@ func (w restoreTxn) pauseForBlock(block fsmpb.Pause_Block, was *fsmpb.Key) *fsmp
 	if isExported(was) {
 		p.ExportId = was.GetRetiredDetail()
 	}
+	if isExported(was) && w.follows(pausesDateExports) {
+		p.ExportFence = was.GetFence()
+	}
 	return p
 }
 
@@ -176,6 +179,12 @@ func (w restoreTxn) endCarriedPause(pubkey []byte) {
 func (w restoreTxn) blockAdopted(k *fsmpb.Key) {
 	switch p := w.view().Pause(KeyTarget(k.GetPubkey())); p.GetBlock() {
 	case fsmpb.Pause_BLOCK_EXPORTED:
+		// As in carryExport, a further restore must see which of export and return is the later. A
+		// pause with several reasons may stand for a later export too.
+		if p.GetExportFence() != 0 && !p.GetOutlastsBlock() {
+			k = copyKey(k)
+			k.Fence = p.GetExportFence()
+		}
 		w.keys().retire(newRetirement(), k, RetiredExported, p.GetExportId())
 		w.endCarriedPause(k.GetPubkey())
 	case fsmpb.Pause_BLOCK_ADOPTED:

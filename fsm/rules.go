@@ -265,6 +265,8 @@ const (
 	givenSeedsMayHaveOffers rule = ReturnLevel
 	// Terminating a cloud does not end a dispute about its parts.
 	disputesOutlastTerminations rule = ReturnLevel
+	// The pause that stands in for an export keeps its fencing token.
+	pausesDateExports rule = ReturnLevel
 	// Keys are retired with the reasons of the Izar fork (pq_izar.go).
 	izarRetiresKeys rule = ReturnLevel
 	// An exit that the cluster has not ordered gets an audit record.

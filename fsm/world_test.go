@@ -124,6 +124,8 @@ func incidents(seed uint64) [][]step {
 
 // rareHistories are those that random ones reach too rarely.
 var rareHistories = []string{
+	// A restore forgets an exported key, the search finds it, and a backup with its return comes back.
+	"backup ask-five lead mine lead export backup import backup restore-older restore-any confirm restore-last",
 	// A restore brings back a count of lost keys that the pod has used up, and another keeps it.
 	"ask-five lead mine lead export export backup exit-held ask-two backup restore-older restore-last " +
 		"confirm resume-deposits exit-held ask-two lead",

@@ -7011,7 +7011,9 @@ type Pause struct {
 	OutlastsBlock bool `protobuf:"varint,8,opt,name=outlasts_block,json=outlastsBlock,proto3" json:"outlasts_block,omitempty"`
 	// The pods that had the keystore in a discarded state, or at the key's retirement. They are set
 	// from HoldLevel on.
-	Pods          []*Pod `protobuf:"bytes,9,rep,name=pods,proto3" json:"pods,omitempty"`
+	Pods []*Pod `protobuf:"bytes,9,rep,name=pods,proto3" json:"pods,omitempty"`
+	// The fencing token that the key had at its latest export, for BLOCK_EXPORTED.
+	ExportFence   uint64 `protobuf:"varint,10,opt,name=export_fence,json=exportFence,proto3" json:"export_fence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7107,6 +7109,13 @@ func (x *Pause) GetPods() []*Pod {
 		return x.Pods
 	}
 	return nil
+}
+
+func (x *Pause) GetExportFence() uint64 {
+	if x != nil {
+		return x.ExportFence
+	}
+	return 0
 }
 
 type PauseSigning struct {
@@ -20996,7 +21005,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
 	"SCOPE_POOL\x10\x02\x12\r\n" +
 	"\tSCOPE_POD\x10\x03\x12\r\n" +
-	"\tSCOPE_KEY\x10\x04\"\xdd\x04\n" +
+	"\tSCOPE_KEY\x10\x04\"\x86\x05\n" +
 	"\x05Pause\x126\n" +
 	"\x06target\x18\x01 \x01(\v2\x1e.keysteward.fsm.v1.PauseTargetR\x06target\x124\n" +
 	"\x05cause\x18\x02 \x01(\x0e2\x1e.keysteward.fsm.v1.Pause.CauseR\x05cause\x12\x16\n" +
@@ -21006,7 +21015,9 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x05block\x18\x06 \x01(\x0e2\x1e.keysteward.fsm.v1.Pause.BlockR\x05block\x12\x1b\n" +
 	"\texport_id\x18\a \x01(\tR\bexportId\x12%\n" +
 	"\x0eoutlasts_block\x18\b \x01(\bR\routlastsBlock\x12*\n" +
-	"\x04pods\x18\t \x03(\v2\x16.keysteward.fsm.v1.PodR\x04pods\"`\n" +
+	"\x04pods\x18\t \x03(\v2\x16.keysteward.fsm.v1.PodR\x04pods\x12'\n" +
+	"\fexport_fence\x18\n" +
+	" \x01(\x04B\x04\x80\xb5\x18\x0fR\vexportFence\"`\n" +
 	"\x05Cause\x12\x15\n" +
 	"\x11CAUSE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eCAUSE_OPERATOR\x10\x01\x12\x18\n" +
