@@ -76,13 +76,17 @@ func (v *View) mayGetKeysLater(p *fsmpb.Pod, pool uint32) bool {
 	if !v.IsAfterIzar() {
 		return true
 	}
-	isAwaitedByOther := func(holder string) bool {
+	// A former holder takes back only as many keys as it asks for.
+	claimed := make(map[string]uint32)
+	goesBackTo := func(holder string, keys uint32) bool {
 		namespace, name, _ := strings.Cut(holder, "/")
-		return holder != p.FullName() && v.Request(namespace, name) != nil
+		r := v.Request(namespace, name)
+		claimed[holder] += keys
+		return holder != p.FullName() && r.GetPool() == pool && claimed[holder] <= r.GetKeys()
 	}
 	for a := range v.Allocations() {
 		isResting := a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING
-		if a.GetPool() == pool && isResting && !isAwaitedByOther(a.GetPod().FullName()) {
+		if a.GetPool() == pool && isResting && !goesBackTo(a.GetPod().FullName(), count32(a.GetKeys())) {
 			return true
 		}
 	}
@@ -90,7 +94,7 @@ func (v *View) mayGetKeysLater(p *fsmpb.Pod, pool uint32) bool {
 	for _, keys := range []iter.Seq[*fsmpb.Key]{paused, v.QuarantinedWithoutPod()} {
 		for k := range keys {
 			hasStake := k.GetDepositCheck() != fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING
-			if PoolID(k) == pool && hasStake && !isAwaitedByOther(k.GetFormerHolder()) {
+			if PoolID(k) == pool && hasStake && !goesBackTo(k.GetFormerHolder(), 1) {
 				return true
 			}
 		}

@@ -161,6 +161,21 @@ func TestPodWaitsAfterIzarWhileAValidatorWaitsForIt(t *testing.T) {
 	}
 }
 
+func TestPodWaitsAfterIzarForAKeyThatItsHolderGivesUp(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	r.addFreeValidators(2)
+	r.ask("a", "0", 2)
+	r.free("a", nil, 0)
+	r.beginIzar()
+	r.askAfterIzar("a", "1", 1)
+	r.askAfterIzar("b", "1", 1)
+	for range returnWindowMS / MaxTickMS {
+		r.ok(&fsmpb.Tick{ElapsedMs: MaxTickMS})
+	}
+	require.NotNil(t, r.askAfterIzar("b", "1", 1).Request)
+}
+
 func TestRestoreKeepsIzar(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
